@@ -1,5 +1,5 @@
-// `npm run redis-suite [-- options] [units…]`: runs Redis's own test suite against redis-server and against Holdfast
-// with `reply-forms redis-8`. A miss is a test that only redis-server passes. The run fails if a miss has no reason in
+// `npm run redis-suite [-- options] [units…]`: runs Redis's own test suite against redis-server and against Holdfast.
+// A miss is a test that only redis-server passes. The run fails if a miss has no reason in
 // test/redis-suite/expected.json, or if the counted units have too many. Needs tcl, Debian's apt and micromamba.
 //
 //   --nodes N            number of nodes (1)
@@ -240,7 +240,7 @@ async function startHoldfast({ nodes, follower, tls: overTls, tier, ioThreads, d
   const dir = fs.mkdtempSync(path.join(workDir, 'holdfast-'));
   const words = [
     ...[path.join(dist, 'cli/main.js'), 'local', '--nodes', String(nodes), '--port', String(first)],
-    ...['--dir', path.join(dir, 'data'), '--reply-forms', 'redis-8', '--enable-debug-command', 'yes'],
+    ...['--dir', path.join(dir, 'data'), '--enable-debug-command', 'yes'],
     ...['--io-threads', ioThreads, '--loglevel', 'notice'],
     ...(tier ? ['--tier-dir', path.join(workDir, 'tier'), '--tier-memory', '64mb', '--tier-cools-all', 'yes'] : []),
     ...(overTls ? showCertificate(dir, first + nodes) : []),

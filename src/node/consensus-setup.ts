@@ -120,13 +120,6 @@ export interface ConsensusFacts {
   readonly observerPort: number | undefined;
   /** False if the node has no peer port from which another process could read its log. */
   readonly servesLog: boolean;
-  /**
-   * This node has founded its cluster with redis-8 as the default of `reply-forms`. The directory remembers that, since
-   * the log gets the setting only once all founders are connected, which may be restarts later.
-   */
-  readonly hasRedis8Forms: boolean;
-  /** The same for cluster as the default of `admin-scope`, which a cluster that an older release founded lacks. */
-  readonly hasClusterScope: boolean;
 }
 
 function openLog(
@@ -370,8 +363,6 @@ export async function setUpConsensus(
     members: presentMembers(),
     observerPort: alone ? listening?.port : undefined,
     servesLog: listening !== undefined,
-    hasRedis8Forms: dataDir.identity.bootstrap['hasRedis8Forms'] === true,
-    hasClusterScope: dataDir.identity.bootstrap['hasClusterScope'] === true,
     clusterId,
     lastIndex: store.lastIndex,
     lastEntryMs: consensus.lastEntryMs,

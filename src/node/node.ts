@@ -90,14 +90,6 @@ const GOODBYE_MS = 200;
 /** I/O threads that suffice to keep the engine thread busy. */
 const IO_THREADS_USEFUL = 4;
 
-/** Returns the configuration with the defaults that the cluster was founded with. */
-function asFounded(loaded: LoadedConfig, { hasRedis8Forms, hasClusterScope }: ConsensusReady): LoadedConfig {
-  const values = { ...loaded.values };
-  if (hasRedis8Forms && !loaded.sources.has('reply-forms')) values['reply-forms'] = 'redis-8';
-  if (hasClusterScope && !loaded.sources.has('admin-scope')) values['admin-scope'] = 'cluster';
-  return { ...loaded, values };
-}
-
 export class Node {
   readonly #consensus: ConsensusThread;
   readonly #loaded: LoadedConfig;
@@ -157,7 +149,7 @@ export class Node {
     });
     await adoptStore(nodeStoreOf(this.#loaded), this.#logger);
     const machine = this.#makeMachine(ready);
-    const config = new Config(asFounded(this.#loaded, ready), nodeConfigFiles, machine);
+    const config = new Config(this.#loaded, nodeConfigFiles, machine);
     this.#limitClients(config);
     logIgnored(this.#loaded, this.#logger);
     logRedisFiles(this.#loaded, this.#logger);

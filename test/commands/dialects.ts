@@ -9,6 +9,6 @@ export interface Dialect {
 
 export const AS_REDIS_8: Dialect = { machineVersion: MACHINE_VERSION, forms: 'redis-8' };
 /** Results of Redis 8.8 in the wording of 7.0, which no redis-server has. */
-export const BY_DEFAULT: Dialect = { machineVersion: MACHINE_VERSION, forms: 'redis-7' };
+export const IN_OLD_FORMS: Dialect = { machineVersion: MACHINE_VERSION, forms: 'redis-7' };
 /** Wording and results of Redis 7.0, with which older logs replay. */
 export const AS_REDIS_7: Dialect = { machineVersion: REDIS_8_MACHINE_VERSION - 1, forms: 'redis-7' };

@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.ts';
 import { DatasetDigest } from '../../src/commands/server/debug-digest.ts';
 import { ManualNode } from '../server/manual-node.ts';
 import { besideBoth, eachSeed, expectSame } from './beside-redis.ts';
-import { AS_REDIS_7, AS_REDIS_8, BY_DEFAULT } from './dialects.ts';
+import { AS_REDIS_7, AS_REDIS_8, IN_OLD_FORMS } from './dialects.ts';
 import { Harness } from './harness.ts';
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i);
@@ -43,7 +43,7 @@ besideBoth('doubles', [], (oracle, dialect) => {
 
 describe.each([
   [AS_REDIS_8, '0.1', '13.361389338970184'],
-  [BY_DEFAULT, '0.10000000000000001', '13.36138933897018433'],
+  [IN_OLD_FORMS, '0.10000000000000001', '13.36138933897018433'],
 ])('with %o', (dialect, tenth, longitude) => {
   test('scripts, RESP3 and places have the same digits as scores', () => {
     const node = new Harness({ dialect, protocol: 3 });
@@ -60,7 +60,7 @@ describe.each([
   ['a long member', ['m'.repeat(65)]],
 ])('a sorted set with %s', (_, members) => {
   test.each([
-    ['-0', BY_DEFAULT],
+    ['-0', IN_OLD_FORMS],
     ['0', AS_REDIS_7],
   ])('has the score %s for −0 after RESTORE or a stored search with %o', (score, dialect) => {
     const node = new Harness({ dialect });

@@ -15,7 +15,7 @@ import { oldAt } from '../../src/old/old.ts';
 import { Args } from '../../src/resp/args.ts';
 import { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import type { ValueTypeDefinition } from '../../src/store/keyspace/value-type.ts';
-import { BY_DEFAULT, type Dialect } from './dialects.ts';
+import { IN_OLD_FORMS, type Dialect } from './dialects.ts';
 import { parseReply, RecordedReply, type ReplyValue } from './recorded-reply.ts';
 
 export type Argument = string | number | bigint | Uint8Array;
@@ -60,7 +60,7 @@ export class Harness {
       this.reply,
       new Prng(options.seed ?? 1),
     );
-    const { machineVersion, forms } = options.dialect ?? BY_DEFAULT;
+    const { machineVersion, forms } = options.dialect ?? IN_OLD_FORMS;
     this.context.old = oldAt(machineVersion);
     this.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     this.context.scripting = new Scripting(this.table);

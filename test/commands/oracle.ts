@@ -17,6 +17,9 @@ export const oracleMissing: string | undefined = ((): string | undefined => {
   return version.startsWith('7.0.') ? undefined : `redis-server is ${version}, not 7.0`;
 })();
 
+/** Directives of a node whose DEBUG DIGEST is compared with that of Redis 7.0: the digest has the digits of scores. */
+export const DIGEST_AS_REDIS_7 = ['--enable-debug-command', 'yes', '--reply-forms', 'redis-7'];
+
 type Arg = string | number | bigint | Uint8Array;
 
 export class Oracle {

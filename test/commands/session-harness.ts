@@ -49,7 +49,7 @@ import { LatencyEvents } from '../../src/server/info/latency-events.ts';
 import { PubSub } from '../../src/server/pubsub/pubsub.ts';
 import { Tracking } from '../../src/server/pubsub/tracking.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
-import { BY_DEFAULT, type Dialect } from './dialects.ts';
+import { IN_OLD_FORMS, type Dialect } from './dialects.ts';
 import { parseReply, RecordedReply, type ReplyValue } from './recorded-reply.ts';
 
 export const sessionCommands: readonly CommandSpec[] = [
@@ -553,7 +553,7 @@ export class SessionHarness {
     // Session commands use only the database numbers of the keyspace.
     const keyspace = { databases: 16, database: (number: number) => ({ number }) } as unknown as Keyspace;
     this.context = new CommandContext(keyspace, new ReplicatedSettings(), this.#args, this.reply, new Prng(1));
-    const { machineVersion, forms } = options.dialect ?? BY_DEFAULT;
+    const { machineVersion, forms } = options.dialect ?? IN_OLD_FORMS;
     this.context.old = oldAt(machineVersion);
     this.context.settings['reply-forms'] = REPLY_FORMS.indexOf(forms);
     this.context.users = new Users();

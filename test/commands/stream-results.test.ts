@@ -1,7 +1,7 @@
 // Results of streams that Redis 7.0 has wrong. They are corrected whatever the forms.
 import { expect, test } from 'vitest';
 import { pair, Regions } from '../features/standby/regions.ts';
-import { BY_DEFAULT } from './dialects.ts';
+import { IN_OLD_FORMS } from './dialects.ts';
 import { Harness } from './harness.ts';
 
 const FIVE = [1, 2, 3, 4, 5].map((id) => `XADD s ${id} f v`);
@@ -9,7 +9,7 @@ const READ_ONE = ['XGROUP CREATE s g 0', 'XREADGROUP GROUP g c COUNT 1 STREAMS s
 const READ_ALL = 'XREADGROUP GROUP g c STREAMS s >';
 
 function lastReply(lines: string[], isImported = false): unknown {
-  const harness = new Harness({ dialect: BY_DEFAULT });
+  const harness = new Harness({ dialect: IN_OLD_FORMS });
   harness.context.isImported = isImported;
   return [...FIVE, ...lines].map((line) => harness.runList(line.split(' '))).at(-1);
 }

@@ -79,7 +79,7 @@ test(
     onTestFinished(() => removeWhole(dir));
     const isLong = process.env['CHAOS_SECONDS'] !== undefined;
     const extent = isLong ? ['--duration', `${SECONDS}s`] : ['--duration', '10s', '--faults', 'kill-leader,link-cut'];
-    const options = ['--standby', '--witnesses', '1', '--reply-forms', 'redis-8', ...extent, '--dir', dir];
+    const options = ['--standby', '--witnesses', '1', ...extent, '--dir', dir];
     const { exit, output } = await runHoldfast(['chaos', ...options], PATIENCE_MS);
     console.log(output);
     expect(exit.code, output).toBe(0);

@@ -115,7 +115,7 @@ test('init happens once; a directory belongs to one node, and to one process', a
 });
 
 test('doctor knows the node that runs, and its members', async () => {
-  const directives = ['--cluster-secret', 'of-these-two-nodes-alone', '--reply-forms', 'redis-8'];
+  const directives = ['--cluster-secret', 'of-these-two-nodes-alone'];
   const cluster = await startCluster({ nodes: 2, directives });
   const node = cluster.node(0);
   const { exit, output } = await doctorSays(

@@ -57,6 +57,8 @@ test('clusters side by side, each with its own data, and gone without a trace', 
     'three',
   ]);
   expect(await ask(three, 'CONFIG', 'GET', 'maxmemory')).toEqual(['maxmemory', String(100 * 1024 * 1024)]);
+  expect(await ask(three, 'EVAL', "redis.call('SET', 'p', 19.99) return redis.call('GET', 'p')", '0')).toBe('19.99');
+  expect(await ask(three, 'CONFIG', 'GET', 'admin-scope')).toEqual(['admin-scope', 'cluster']);
   const pids = [one, three].flatMap(({ nodes }) => nodes.map(({ pid }) => pid));
   expect(pids.every(isAlive)).toBe(true);
   await Promise.all([one.close(), three.close(), one.close()]);

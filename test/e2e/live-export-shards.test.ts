@@ -2,7 +2,7 @@
 // Tier: all
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { DIGEST_AS_REDIS_7, Oracle, oracleMissing } from '../commands/oracle.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
@@ -10,7 +10,6 @@ import { cutOver, ended, expectSameData, RedisCluster, writeToAll, startExport }
 import { keyOfShard, sharedShards, slotOfKey } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
-const DEBUG = ['--enable-debug-command', 'yes'];
 const LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)";
 
 /** Exports under random writes, which every node of `nodes` is sent. */
@@ -29,7 +28,7 @@ async function exportUnderWrites(nodes: readonly TestNode[], target: RedisCluste
 }
 
 describe.skipIf(oracleMissing !== undefined)('a live export', () => {
-  const shards = sharedShards({ nodes: [1, 1], directives: DEBUG });
+  const shards = sharedShards({ nodes: [1, 1], directives: DIGEST_AS_REDIS_7 });
   const target = new RedisCluster();
   const nodes = (): TestNode[] => shards.alive;
   beforeAll(async () => void (await target.start(3)));
@@ -42,7 +41,7 @@ describe.skipIf(oracleMissing !== undefined)('a live export', () => {
   test('moves two shards into three masters under random writes', () => exportUnderWrites(nodes(), target));
 
   test('moves one cluster, whose commands cross slots, into three masters', async () => {
-    const cluster = await startCluster({ nodes: 1, directives: ['--cluster-enabled', 'yes', ...DEBUG] });
+    const cluster = await startCluster({ nodes: 1, directives: ['--cluster-enabled', 'yes', ...DIGEST_AS_REDIS_7] });
     await exportUnderWrites(cluster.nodes, target);
   });
 

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { VALKEY_9, whyMissing } from '../../scripts/newer-servers.mjs';
 import { Prng } from '../../src/base/prng.ts';
-import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { DIGEST_AS_REDIS_7, Oracle, oracleMissing } from '../commands/oracle.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { startCluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
@@ -23,7 +23,6 @@ import { RespClient } from './lib/resp.ts';
 import { keyOfShard, sharedShards, slotOfKey } from './lib/shards.ts';
 import { until } from './lib/until.ts';
 
-const DEBUG = ['--enable-debug-command', 'yes'];
 const library = (name: string, result: number): string =>
   `#!lua name=${name}\nredis.register_function{function_name='${name}', callback=function() return ${result} end, flags={'no-writes'}}`;
 
@@ -38,7 +37,7 @@ const count = async (cluster: RedisCluster, keys = 200): Promise<void> =>
   void (await Promise.all(Array.from({ length: keys }, (_, i) => cluster.ask('INCR', `counter:${i}`))));
 
 describe.skipIf(oracleMissing !== undefined)('a live import', () => {
-  const shards = sharedShards({ nodes: [3, 1], directives: DEBUG });
+  const shards = sharedShards({ nodes: [3, 1], directives: DIGEST_AS_REDIS_7 });
   const source = new RedisCluster();
   beforeAll(async () => void (await source.start(3)));
   beforeEach(() => source.renew());
@@ -181,7 +180,7 @@ describe.skipIf(oracleMissing !== undefined)('a live import', () => {
 
   test('moves a Redis Cluster, and one redis-server, into one cluster in cluster mode', async () => {
     const [cluster, { server, client }] = await Promise.all([
-      startCluster({ nodes: 1, directives: ['--cluster-enabled', 'yes', ...DEBUG] }),
+      startCluster({ nodes: 1, directives: ['--cluster-enabled', 'yes', ...DIGEST_AS_REDIS_7] }),
       startServer(),
     ]);
     await client.ask('SET', 'k', 'v');

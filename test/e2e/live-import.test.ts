@@ -6,7 +6,7 @@ import os from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { REDIS_8, VALKEY_9 } from '../../scripts/newer-servers.mjs';
 import { Prng } from '../../src/base/prng.ts';
-import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { DIGEST_AS_REDIS_7, Oracle, oracleMissing } from '../commands/oracle.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { WRITES } from '../snapshots/any-command.ts';
 import { anyWrites, settledWrites } from './lib/any-writes.ts';
@@ -99,7 +99,7 @@ test.skipIf(oracleMissing !== undefined)(
     const random = new Prng(seed);
     const [source, cluster] = await Promise.all([
       startSource('redis-server'),
-      startCluster({ directives: ['--enable-debug-command', 'yes'] }),
+      startCluster({ directives: DIGEST_AS_REDIS_7 }),
     ]);
     await write(source, random, 50);
     const run = startImport(source, cluster);
@@ -315,7 +315,7 @@ test.skipIf(oracleMissing !== undefined)(
   async () => {
     const [target, cluster] = await Promise.all([
       startSource('redis-server', '--dir', os.tmpdir(), '--dbfilename', `export-${process.pid}.rdb`),
-      startCluster({ directives: ['--enable-debug-command', 'yes'] }),
+      startCluster({ directives: DIGEST_AS_REDIS_7 }),
     ]);
     const random = new Prng(7);
     const client = await cluster.node(1).connect();

@@ -4,7 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
-import { Oracle, oracleMissing } from '../commands/oracle.ts';
+import { DIGEST_AS_REDIS_7, Oracle, oracleMissing } from '../commands/oracle.ts';
 import { freshSeed } from '../lib/seeds.ts';
 import { anyWrites } from './lib/any-writes.ts';
 import { startCluster } from './lib/cluster.ts';
@@ -33,7 +33,7 @@ async function hasSame(replica: Oracle, node: TestNode): Promise<boolean> {
 test.skipIf(oracleMissing !== undefined)(
   'a redis-server that replicates from a node ends with the same data, whenever it begins',
   async () => {
-    const node = (await startCluster({ nodes: 1, directives: ['--enable-debug-command', 'yes'] })).node(0);
+    const node = (await startCluster({ nodes: 1, directives: DIGEST_AS_REDIS_7 })).node(0);
     const seed = Number(process.env['SEED'] ?? freshSeed());
     const random = new Prng(seed);
     const client = await node.connect();

@@ -172,14 +172,26 @@ describe('all shards', () => {
     await everywhere('the users', ['admin', 'default'], 'ACL', 'USERS');
     await everywhere('the deletion', [], 'FUNCTION', 'LIST');
     await everywhere('the setting', ['maxmemory-samples', '9'], 'CONFIG', 'GET', 'maxmemory-samples');
-    await everywhere('the default user', expect.arrayContaining([['off', 'nopass']]), 'ACL', 'GETUSER', 'default');
+    await everywhere(
+      'the default user',
+      expect.arrayContaining([['off', 'nopass', 'sanitize-payload']]),
+      'ACL',
+      'GETUSER',
+      'default',
+    );
     await nodeOf(2).withClient((client) =>
       client.pipeline([
         ['AUTH', 'admin', 'pw'],
         ['ACL', 'SETUSER', 'default', 'on'],
       ]),
     );
-    await everywhere('the default user', expect.arrayContaining([['on', 'nopass']]), 'ACL', 'GETUSER', 'default');
+    await everywhere(
+      'the default user',
+      expect.arrayContaining([['on', 'nopass', 'sanitize-payload']]),
+      'ACL',
+      'GETUSER',
+      'default',
+    );
   });
 });
 

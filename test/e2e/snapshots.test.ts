@@ -101,7 +101,9 @@ test.skipIf(!hasRedis)(
   'a snapshot of a local cluster loads into stock Redis with the same digest, and goes back into an empty cluster',
   async () => {
     const dir = scratch();
-    const { port, client } = await local(path.join(dir, 'a'), 3);
+    // The digest has the digits of scores, and the stock Redis is 7.0.
+    const forms = ['--reply-forms', 'redis-7'];
+    const { port, client } = await local(path.join(dir, 'a'), 3, ...forms);
     for (let i = 0; i < 300; i++) await client.send('SET', `key:${i}`, 'v'.repeat(i));
     for (let i = 0; i < 200; i++) await client.send('HSET', `hash:${i % 7}`, `field${i}`, i);
     for (let i = 0; i < 400; i++) await client.send('ZADD', `zset:${i % 3}`, i / 3, `member${i}`);
@@ -126,7 +128,7 @@ test.skipIf(!hasRedis)(
     expect(await redisDigest(file)).toBe(digest);
 
     expect((await runHoldfast(['import', file, '--to', `127.0.0.1:${port}`])).output).toContain('is not empty');
-    const other = await local(path.join(dir, 'b'), 1, '--object-store', '');
+    const other = await local(path.join(dir, 'b'), 1, '--object-store', '', ...forms);
     await other.client.send('FLUSHALL');
     expect(await tool('import', file, '--to', `127.0.0.1:${other.port}`)).toContain('imported 311 keys');
     expect(await other.client.send('DEBUG', 'DIGEST')).toBe(digest);

@@ -177,7 +177,7 @@ test('a cluster that init has made heals a lost volume under start, with TLS bet
   await set.voting(1);
   await set.answers(1, 'GET k', '1');
   expect(set.clusterId(1)).toBe(set.clusterId(0));
-  expect(await set.replyForms(1)).toBe('redis-7');
+  expect(await set.replyForms(1)).toBe('redis-8');
 });
 
 test('a cluster that an older release has founded keeps the old reply forms, upgraded or restored', async (context) => {

@@ -281,7 +281,7 @@ test.skipIf(browserMissing !== undefined)(
 
     await browseKeys(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`);
     // The console must understand both forms of replies.
-    await leader.ask('CONFIG', 'SET', 'reply-forms', 'redis-8');
+    await leader.ask('CONFIG', 'SET', 'reply-forms', 'redis-7');
     await bringBack(browser, leader, `http://127.0.0.1:${leader.port + HTTP_PORT_OFFSET}/`, picture);
     await administer(browser, leader, picture, logIn);
     await leader.ask('MGET', 'a', 'b');

@@ -202,7 +202,7 @@ describe('the gate', () => {
     const { a, b, id } = start();
     a.ask('ACL SETUSER ann on nopass ~mine +@write -del');
     b.ask('AUTH ann x');
-    expect(b.once(id('x'), 'INCR other')).toMatch(/^-NOPERM .*keys/);
+    expect(b.once(id('x'), 'INCR other')).toMatch(/^-NOPERM .*a key/);
     expect(b.once(id('x'), 'DEL mine')).toMatch(/^-NOPERM .*'del'/);
     expect(b.once(id('x'), 'INCR mine')).toBe(':1\r\n');
     expect(a.ask(`ACL DRYRUN ann HOLDFAST ONCE ${id('x')} INCR other`)).toMatch(/'other' key/);

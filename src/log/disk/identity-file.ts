@@ -47,8 +47,6 @@ export interface DataDirIdentity {
   readonly rejoining: { readonly since: string; readonly reason: string } | null;
   /**
    * Opaque here. `founding`: the decision by which holdfast start made this directory (src/base/inquiry.ts).
-   * `hasRedis8Forms`: that founding began an empty cluster, whose `reply-forms` is redis-8 unless configured.
-   * `hasClusterScope`: the same for `admin-scope cluster`, outside cluster mode and from release 0.14 on.
    * `replaces`: the id of the cluster that this one has replaced on an operator's order.
    */
   readonly bootstrap: Readonly<Record<string, unknown>>;

@@ -238,8 +238,7 @@ function directoryOf(
     members: storedMembers(members),
     joined: isLate,
     bootstrap: {
-      ...(founding && { founding, hasRedis8Forms: backup === undefined }),
-      ...(founding && { hasClusterScope: backup === undefined && !values['cluster-enabled'] }),
+      ...(founding && { founding }),
       ...(replaces === undefined ? {} : { replaces }),
     },
     ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),

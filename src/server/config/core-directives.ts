@@ -459,22 +459,21 @@ const operation = {
       'Keyspace notifications to publish: K for __keyspace@…, E for __keyevent@…, S, T, I and V for the channels ' +
       'that name fields, and the event classes; A is all but m, n, o and c. Empty: none.',
   }),
-  'reply-forms': oneOf('redis-7', REPLY_FORMS, {
+  'reply-forms': oneOf('redis-8', REPLY_FORMS, {
     group: 'operation',
     runtime: true,
     replicated: true,
     docs:
       'Wording of replies that Redis has changed since 7.0, such as the digits of scores and the names of ' +
-      'encodings. A cluster that holdfast start founds has redis-8.',
+      'encodings.',
   }),
-  'admin-scope': oneOf('node', ADMIN_SCOPES, {
+  'admin-scope': oneOf('cluster', ADMIN_SCOPES, {
     group: 'operation',
     runtime: true,
     replicated: true,
     docs:
       'Members on which CLIENT LIST, CLIENT KILL by a filter and CONFIG SET requirepass act: the node that gets the ' +
-      'command, or the whole cluster. An empty cluster that holdfast start founds has cluster. In cluster mode they ' +
-      'always act on one node.',
+      'command, or the whole cluster. In cluster mode they always act on one node.',
   }),
   'reliable-pops': kinds.keyPatterns({
     group: 'operation',

@@ -1,6 +1,6 @@
 // Commands on strings, hashes and keys whose reply depends on `reply-forms`.
 import { expect, test } from 'vitest';
-import { AS_REDIS_8, BY_DEFAULT } from '../dialects.ts';
+import { AS_REDIS_8, IN_OLD_FORMS } from '../dialects.ts';
 import { Harness } from '../harness.ts';
 
 const MISPLACED = '-ERR Mandatory argument FIELDS';
@@ -21,7 +21,7 @@ test.each([
   ['SCAN ', '*2', '-ERR invalid cursor'],
   ['HSCAN h -1', '*2', '-ERR invalid cursor'],
 ])('%s with the forms of Redis 7, and of Redis 8', (script, ...wanted) => {
-  [BY_DEFAULT, AS_REDIS_8].forEach((dialect, i) => {
+  [IN_OLD_FORMS, AS_REDIS_8].forEach((dialect, i) => {
     const harness = new Harness({ dialect });
     const replies = `HSET h f v; SET s v; ${script}`.split('; ').map((line) => harness.wire(...line.split(' ')));
     expect(replies.at(-1)!.slice(0, wanted[i]!.length)).toBe(wanted[i]);

@@ -39,12 +39,6 @@ test("a rival never finds a lock by subscription free while the holder's node is
 
 test('BullMQ finds its four workers through every node, and KILL closes a client on another', async () => {
   const cluster = await startCluster({});
-  const leader = await cluster.leader();
-  // A release without the setting refuses it, and then fails by its counts.
-  await until('the scope to be set', async () => {
-    const reply = await leader.withClient((client) => client.send('CONFIG', 'SET', 'admin-scope', 'cluster'));
-    return !(reply instanceof ErrorReply) || reply.text.includes('Unknown option');
-  });
   const connection = (place: number): { host: string; port: number } => ({
     host: '127.0.0.1',
     port: cluster.node(place).port,

@@ -5,7 +5,7 @@ import { REDIS_8, whyMissing } from '../../../scripts/newer-servers.mjs';
 import { Oracle } from '../../commands/oracle.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { startCluster } from '../lib/cluster.ts';
-import { pause, until } from '../lib/until.ts';
+import { pause } from '../lib/until.ts';
 import { Comparison } from './comparison/comparison.ts';
 import type { Difference } from './comparison/differences.ts';
 import { episodeText, parseEpisode, type Episode } from './comparison/episode.ts';
@@ -34,13 +34,7 @@ async function startComparison(isSpread: boolean): Promise<Comparison> {
   const oracle = await Oracle.startOf(REDIS_8.program, '--hz', '200');
   onTestFinished(() => oracle.stop());
   oracle.close();
-  const cluster = await startCluster({ directives: ['--reply-forms', 'redis-8', '--election-timeout-ms', '2000'] });
-  await until('admin-scope to be set', async () => {
-    const node = await cluster.leader();
-    // An older build in HOLDFAST_DIST lacks the setting, and then differs in CLIENT LIST.
-    const known = (await node.ask('CONFIG', 'GET', 'admin-scope')) as string[];
-    return known.length === 0 || node.ask('CONFIG', 'SET', 'admin-scope', 'cluster');
-  });
+  const cluster = await startCluster({ directives: ['--election-timeout-ms', '2000'] });
   if (process.env['HOLDFAST_DIST'] === undefined)
     expect((await cluster.node(0).info('stats')).has(MISSED_CATCH_UPS), MISSED_CATCH_UPS).toBe(true);
   const ports = cluster.nodes.map((node) => node.port);

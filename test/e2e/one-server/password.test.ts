@@ -1,4 +1,4 @@
-// CONFIG SET requirepass on a cluster that holdfast start has founded, which is one server to its clients.
+// CONFIG SET requirepass on a cluster, which is one server to its clients.
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
 import { olderBuild, VERSION_12_COMMIT } from '../lib/older-build.ts';

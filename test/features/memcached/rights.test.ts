@@ -40,9 +40,7 @@ describe('a command needs the right to what it does', () => {
     ['-@all', ['stats'], 'memcached|stats'],
   ])('%s refuses %s', (rules, lines, command) => {
     const { one, cache } = withUser(rules);
-    expect(cache.ask(...lines)).toBe(
-      `CLIENT_ERROR NOPERM this user has no permissions to run the '${command}' command`,
-    );
+    expect(cache.ask(...lines)).toBe(`CLIENT_ERROR NOPERM User app has no permissions to run the '${command}' command`);
     if (command === 'flushdb') one.pass(2000);
     expect(one.redis.ask('GET k', 'TTL k', 'DBSIZE')).toBe('$1 | 5 | :-1 | :1');
     expect(one.cache.ask('stats')).toContain('STAT total_connections 2 |');
@@ -81,8 +79,10 @@ describe('a command needs the right to what it does', () => {
     expect(withUser(rules).one.redis.ask(`ACL DRYRUN app ${command}`)).toContain(why);
   });
 
-  test('ACL LIST keeps a rule that only forbids a request of memcached', () => {
-    expect(withUser('-del +memcached -hset').one.redis.ask('ACL LIST')).toContain(' -@all -del +memcached |');
+  test('ACL LIST in the forms of Redis 7 keeps a rule that only forbids a request of memcached', () => {
+    const { redis } = withUser('-del +memcached -hset').one;
+    redis.ask('CONFIG SET reply-forms redis-7');
+    expect(redis.ask('ACL LIST')).toContain(' -@all -del +memcached |');
   });
 
   test('apply judges again', () => {

@@ -266,14 +266,17 @@ describe('reply-forms', () => {
     }
   });
 
-  test('a newcomer whose files name no forms takes the new ones without a warning', () => {
+  test('a newcomer with the defaults takes the old forms and scope without a warning, and changes neither', () => {
     const sharing = new Sharing();
-    sharing.start('a', NEW_FORMS, { slots: '0-8191', hasSeeds: false });
+    const old = [...RUNNING, '--reply-forms', 'redis-7', '--admin-scope', 'node'];
+    const a = sharing.start('a', old, { slots: '0-8191', hasSeeds: false });
     sharing.settle();
-    const b = sharing.start('b', RUNNING);
-    const warnings = warningsOf(b);
+    const before = { ...a.machine.settings };
+    const b = sharing.start('b', RUNNING, { slots: '8192-16383' });
+    const warnings = [a, b].map(warningsOf);
     sharing.settle();
-    expect([formsOf(b), warnings]).toEqual(['redis-8', []]);
+    expect([a, b].map(({ machine }) => ({ ...machine.settings }))).toEqual([before, before]);
+    expect([formsOf(b), warnings]).toEqual(['redis-7', [[], []]]);
   });
 
   test('a newcomer whose files name the old forms takes the new ones with a warning', () => {

@@ -4,7 +4,7 @@ import { Regions } from './regions.ts';
 
 test.each(['', ' maxmemory-samples 9'])('a standby inherits admin-scope, and gets a password with %j', async (more) => {
   const regions = new Regions();
-  const [a, b] = [regions.add('a', '--admin-scope', 'cluster'), regions.add('b')];
+  const [a, b] = [regions.add('a'), regions.add('b', '--admin-scope', 'node')];
   // The standby has a user of its own, or the new password would lock it out.
   a.ask('ACL SETUSER standby on >x ~* &* +@all');
   const dial = regions.dial.bind(regions);

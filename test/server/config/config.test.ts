@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import {
   ReplicatedSettings,
@@ -108,7 +109,9 @@ describe('declarations', () => {
       [...REPLICATED_SETTING_NAMES].sort(),
     );
     expect(Object.keys(new ReplicatedSettings()).sort()).toEqual([...REPLICATED_SETTING_NAMES, SCRIPT_CEILING].sort());
-    expect(node().config.seed()).toEqual(new ReplicatedSettings());
+    // A log that lacks a setting runs with the class's value, so a new default changes only the configuration.
+    const newer = { 'reply-forms': REPLY_FORMS.indexOf('redis-8'), 'admin-scope': ADMIN_SCOPES.indexOf('cluster') };
+    expect(node().config.seed()).toEqual(Object.assign(new ReplicatedSettings(), newer));
     expect(replicatedSettingOf('HASH-MAX-ziplist-value')).toBe('hash-max-listpack-value');
     expect(replicatedSettingOf('constructor')).toBeUndefined();
   });
@@ -361,6 +364,14 @@ describe('CONFIG REWRITE', () => {
         'maxmemory-samples': config.maxmemorySamples,
       });
     }
+  });
+
+  test('a cluster with the old forms and scope keeps them, and that is no difference from a file without them', () => {
+    const files = new MemoryFiles({ [PATH]: '' });
+    const cluster = { settings: new ReplicatedSettings(), version: MACHINE_VERSION };
+    const config = new Config(loadConfig(files, PATH, []), files, cluster);
+    expect(config.get(['reply-forms', 'admin-scope']).map(([, value]) => value)).toEqual(['redis-7', 'node']);
+    expect([config.adminScope, config.overruled()]).toEqual(['node', []]);
   });
 
   test('a list that an included file gives cannot be overruled, and the file stays as it was', () => {

@@ -10,7 +10,7 @@ import { ManualNode, type ManualSocket } from '../manual-node.ts';
 import { MemoryFiles } from '../memory-files.ts';
 
 const OK = '+OK\r\n';
-const CLUSTER = ['--admin-scope', 'cluster', '--requirepass', 'one'];
+const CLUSTER = ['--requirepass', 'one'];
 
 afterEach(() => {
   ManualNode.serverOptions = {};
@@ -52,9 +52,9 @@ test('with the scope cluster the password changes through the log, which gets on
 });
 
 test.each([
-  ['by default', [], 'requirepass two'],
-  ['in cluster mode', ['--admin-scope', 'cluster', '--cluster-enabled', 'yes'], 'requirepass two'],
-  ['if the same command chooses that', ['--admin-scope', 'cluster'], 'requirepass two admin-scope node'],
+  ['with the scope node', ['--admin-scope', 'node'], 'requirepass two'],
+  ['in cluster mode', ['--cluster-enabled', 'yes'], 'requirepass two'],
+  ['if the same command chooses that', [], 'requirepass two admin-scope node'],
 ])('the password stays with the node %s', (_, directives, pairs) => {
   const { node, ask } = start('--requirepass', 'one', ...directives);
   expect(ask(`CONFIG SET ${pairs}`)).toBe(OK);
@@ -64,7 +64,7 @@ test.each([
 
 test.each([
   ['refuses a password that is meant for all nodes', CLUSTER, /^\+OK\r\n-LOADING/, 'one'],
-  ['takes a password of its own', ['--requirepass', 'one'], /^\+OK\r\n\+OK/, 'two'],
+  ['takes a password of its own', ['--requirepass', 'one', '--admin-scope', 'node'], /^\+OK\r\n\+OK/, 'two'],
 ])('a node that has not loaded the settings %s', (_, directives, replies, password) => {
   const node = new ManualNode(...directives);
   const admin = node.connect();
@@ -96,7 +96,7 @@ test('an older log gets the password of a default user that is set in a record o
 });
 
 test('a password and replicated settings share one record, and local directives wait for it', () => {
-  const { node, admin } = start('--requirepass', 'one');
+  const { node, admin } = start('--requirepass', 'one', '--admin-scope', 'node');
   admin.send('CONFIG SET timeout 70 requirepass two admin-scope cluster maxmemory-samples 9');
   const { config } = node.server.options;
   expect(node.proposals.map(({ entry }) => entryRecordCount(entry))).toEqual([1]);

@@ -11,7 +11,7 @@ import { parseRequestInto } from '../../../src/resp/multibulk.ts';
 import { directive, directiveNamesAndAliases } from '../../../src/server/config/directives.ts';
 import { secretsOf } from '../../../src/server/config/secrets.ts';
 import { parseReply } from '../../commands/recorded-reply.ts';
-import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
+import { clientId, ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
 const LINE = /^\+\d+\.\d{6} /;
 
@@ -95,6 +95,7 @@ describe('MONITOR', () => {
       resp(['HELLO', '2', 'AUTH', 'me', 'secret', 'SETNAME', 'x']),
       resp(['CONFIG', 'SET', 'requirepass', '']),
     );
+    node.commitAll();
     expect(lines(watcher)).toEqual([
       '[0 us] "ECHO" "a\\r\\n+OK\\r\\n\\"\\\\\\x00\\a\\b\\t\\x1b[2J\\xff"',
       '[0 us] "AUTH" "(redacted)" "(redacted)"',
@@ -139,7 +140,7 @@ describe('MONITOR', () => {
     const watcher = monitor(node);
     watcher.send('GET a');
     expect(watcher.take()).toBe("-ERR Replica can't interact with the keyspace\r\n");
-    expect(value(node.connect(), 'CLIENT', 'LIST')).toMatch(/ flags=O /);
+    expect(value(node.connect(), 'CLIENT', 'LIST', 'ID', String(clientId(1)))).toMatch(/ flags=O /);
     lines(watcher);
     watcher.send('RESET', 'GET a');
     expect(watcher.take()).toBe('+RESET\r\n$-1\r\n');

@@ -1,6 +1,6 @@
 // CLIENT PAUSE WRITE: what waits, what does not, and what INFO and CLIENT LIST say of those who do.
 import { expect, test } from 'vitest';
-import { ManualNode, resp, type ManualSocket } from '../manual-node.ts';
+import { clientId, ManualNode, resp, type ManualSocket } from '../manual-node.ts';
 
 const READS = '#!lua flags=no-writes\nreturn 12';
 const WRITES = '#!lua\nreturn 13';
@@ -51,7 +51,7 @@ const stalled: readonly (readonly [string, string[][]])[] = [
 test.each(stalled)('%s waits for the end of the pause, and is counted as blocked', (_, commands) => {
   const { node, control, client, send, blocked } = paused();
   expect([send(...commands), blocked()]).toEqual(['', 1]);
-  control.send('CLIENT LIST');
+  control.send(`CLIENT LIST ID ${clientId(2)}`);
   expect(control.take()).toMatch(/ flags=b /);
   control.send('CLIENT UNPAUSE');
   node.clock.endTurn();

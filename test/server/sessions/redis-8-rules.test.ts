@@ -50,9 +50,9 @@ test('rules about absent commands are kept', () => {
   const node = ManualNode.leader();
   for (const rules of [EXPORTER, '+@all -failover -@array', '-@all +@timeseries -@write +ts.get +ft.config|get']) {
     expect(run(node, `ACL SETUSER u ${rules}`)).toBe(OK);
-    expect(run(node, 'ACL LIST')).toContain(`user u off resetchannels ${rules}\r\n`);
+    expect(run(node, 'ACL LIST')).toContain(`user u off sanitize-payload resetchannels ${rules}\r\n`);
   }
-  expect(run(node, 'ACL DRYRUN u PING')).toContain("This user has no permissions to run the 'ping' command");
+  expect(run(node, 'ACL DRYRUN u PING')).toContain("User u has no permissions to run the 'ping' command");
   expect(run(node, `ACL SETUSER s ${SENTINEL_EXPORTER}`)).toBe(OK);
   expect(run(node, 'ACL CAT timeseries')).toBe('*0\r\n');
 });

@@ -315,7 +315,7 @@ export class CommonItems {
     return error;
   }
 
-  /** Returns whether a seed that was just replaced came from the files. The forms may come from the founding instead. */
+  /** Returns whether a seed that was just replaced came from the files. A setting may have had its default instead. */
   #isFromFiles(seed: Version): boolean {
     if (impliedText(seed) === null) return seed[3] !== '';
     return this.#server.options.config.overruled().some(({ directive }) => directive === seed[1]);
