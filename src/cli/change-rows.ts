@@ -192,18 +192,14 @@ export function* readChanges(
 ): Generator<ChangeRow> {
   if (!fs.existsSync(file))
     throw new OperationalError('CONFIG', `command line: --in: ${file} does not exist; create it with --out FILE`);
-  const database = openSqlite(file, true);
-  try {
-    const bounds = [...boundOf('>=', from), ...boundOf('<=', to)];
-    const rows = database.prepare(
-      `SELECT * FROM changes WHERE (key = ? OR key IS NULL)${bounds.map(({ sql }) => ` AND ${sql}`).join('')} ORDER BY rowid`,
-    );
-    const found = rows.iterate(keyValue(key), ...bounds.map(({ value }) => value)); // at most 2: from and to
-    // Files of older releases lack the last columns.
-    for (const row of found) yield { user: null, client_name: null, address: null, ...(row as object) } as ChangeRow;
-  } finally {
-    database.close();
-  }
+  using database = openSqlite(file, true);
+  const bounds = [...boundOf('>=', from), ...boundOf('<=', to)];
+  const rows = database.prepare(
+    `SELECT * FROM changes WHERE (key = ? OR key IS NULL)${bounds.map(({ sql }) => ` AND ${sql}`).join('')} ORDER BY rowid`,
+  );
+  const found = rows.iterate(keyValue(key), ...bounds.map(({ value }) => value)); // at most 2: from and to
+  // Files of older releases lack the last columns.
+  for (const row of found) yield { user: null, client_name: null, address: null, ...(row as object) } as ChangeRow;
 }
 
 function boundOf(

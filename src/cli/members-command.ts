@@ -59,13 +59,9 @@ export async function membersAt(client: RespClient): Promise<KnownMember[]> {
 export async function askCluster(
   address: RespAddress,
 ): Promise<{ readonly clusterId: string; readonly members: readonly KnownMember[] }> {
-  const client = await RespClient.connect(address);
-  try {
-    const cluster = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('cluster');
-    return { clusterId: cluster === undefined ? '' : textOf(cluster), members: await membersAt(client) };
-  } finally {
-    client.close();
-  }
+  using client = await RespClient.connect(address);
+  const cluster = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('cluster');
+  return { clusterId: cluster === undefined ? '' : textOf(cluster), members: await membersAt(client) };
 }
 
 async function tlsPortAt(client: RespClient, clientPort: number): Promise<number> {
@@ -118,32 +114,24 @@ async function leaderAt(target: RespAddress): Promise<RespClient> {
 }
 
 export async function atLeader<T>(member: RespAddress, ask: (client: RespClient) => Promise<T>): Promise<T> {
-  const client = await leaderAt(member);
-  try {
-    return await ask(client);
-  } finally {
-    client.close();
-  }
+  using client = await leaderAt(member);
+  return await ask(client);
 }
 
 export async function members(args: readonly string[]): Promise<void> {
   const rest = [...args];
-  const client = await connectLeader(rest, 'members');
-  try {
-    const leader = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('leader');
-    const rows = (await membersAt(client)).map((member) => [
-      member.name,
-      member.hasData ? member.role : `${member.role}, witness`,
-      `${member.host}:${member.peerPort}/${member.clientPort}`,
-      String(member.matchIndex),
-      member.isOut ? 'dropped out' : member.connected ? 'connected' : 'not connected',
-      member.incarnation,
-      leader !== undefined && member.name === textOf(leader) ? 'yes' : '',
-    ]);
-    print(tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'leader'], ...rows]));
-  } finally {
-    client.close();
-  }
+  using client = await connectLeader(rest, 'members');
+  const leader = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('leader');
+  const rows = (await membersAt(client)).map((member) => [
+    member.name,
+    member.hasData ? member.role : `${member.role}, witness`,
+    `${member.host}:${member.peerPort}/${member.clientPort}`,
+    String(member.matchIndex),
+    member.isOut ? 'dropped out' : member.connected ? 'connected' : 'not connected',
+    member.incarnation,
+    leader !== undefined && member.name === textOf(leader) ? 'yes' : '',
+  ]);
+  print(tableText([['name', 'role', 'address', 'match', 'state', 'directory', 'leader'], ...rows]));
 }
 
 function takeAddressed(
@@ -160,28 +148,20 @@ function takeAddressed(
 
 export async function addNode(args: readonly string[]): Promise<void> {
   const { name, address, rest } = takeAddressed(args, 'addnode', 'n4 10.0.0.4:16379/6379');
-  const client = await connectLeader(rest, 'addnode');
-  try {
-    await client.ask('HOLDFAST', 'ADDNODE', name, address);
-    print(
-      `${name} was added to the cluster as a learner. On its machine: holdfast init FILE --join ` +
-        `${client.address}, then holdfast serve FILE. It becomes a voter once it has caught up; check with ` +
-        'holdfast members.',
-    );
-  } finally {
-    client.close();
-  }
+  using client = await connectLeader(rest, 'addnode');
+  await client.ask('HOLDFAST', 'ADDNODE', name, address);
+  print(
+    `${name} was added to the cluster as a learner. On its machine: holdfast init FILE --join ` +
+      `${client.address}, then holdfast serve FILE. It becomes a voter once it has caught up; check with ` +
+      'holdfast members.',
+  );
 }
 
 export async function moveNode(args: readonly string[]): Promise<void> {
   const { name, address, rest } = takeAddressed(args, 'movenode', 'n2 10.0.0.9:16379/6379');
-  const client = await connectLeader(rest, 'movenode');
-  try {
-    await client.ask('HOLDFAST', 'MOVENODE', name, address);
-    print(`all members now connect to ${name} at ${address}.`);
-  } finally {
-    client.close();
-  }
+  using client = await connectLeader(rest, 'movenode');
+  await client.ask('HOLDFAST', 'MOVENODE', name, address);
+  print(`all members now connect to ${name} at ${address}.`);
 }
 
 export async function removeNode(args: readonly string[]): Promise<void> {
@@ -190,13 +170,7 @@ export async function removeNode(args: readonly string[]): Promise<void> {
   if (name === undefined || name.startsWith('--'))
     throw wrong('removenode needs the name of a member: removenode n2 --to host:port');
   const isForced = takeFlag(rest, 'force');
-  const client = await connectLeader(rest, 'removenode');
-  try {
-    await client.ask('HOLDFAST', 'REMOVENODE', name, ...(isForced ? ['FORCE'] : []));
-    print(
-      `${name} was removed from the cluster; its node stops by itself, and its data directory cannot be used again.`,
-    );
-  } finally {
-    client.close();
-  }
+  using client = await connectLeader(rest, 'removenode');
+  await client.ask('HOLDFAST', 'REMOVENODE', name, ...(isForced ? ['FORCE'] : []));
+  print(`${name} was removed from the cluster; its node stops by itself, and its data directory cannot be used again.`);
 }

@@ -61,14 +61,10 @@ class Rolling {
   }
 
   static async begin(to: RespAddress, command: string, waitMs: number): Promise<Rolling> {
-    const client = await RespClient.connect(to);
-    try {
-      const addresses = new Map<string, RespAddress>();
-      for (const member of await membersAt(client)) addresses.set(member.name, await addressOf(member, to, client));
-      return new Rolling(addresses, command, waitMs);
-    } finally {
-      client.close();
-    }
+    using client = await RespClient.connect(to);
+    const addresses = new Map<string, RespAddress>();
+    for (const member of await membersAt(client)) addresses.set(member.name, await addressOf(member, to, client));
+    return new Rolling(addresses, command, waitMs);
   }
 
   async run(): Promise<void> {

@@ -248,6 +248,10 @@ export class RespClient {
     this.#socket.destroy();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   /** Gives the socket away for data that are no replies. Nothing may be unanswered. */
   handOver(): net.Socket {
     this.flush();

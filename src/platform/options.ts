@@ -60,13 +60,13 @@ export function takeFlag(args: string[], name: string): boolean {
   return true;
 }
 
-/** Requires a zone: without one, the time would depend on the machine. */
+/** Reads a time of ISO 8601; undefined if the text is none. Requires a zone: without one, the time would depend on the machine. */
 export function momentOf(text: string): number | undefined {
-  const date = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.exec(text)?.[1];
-  // Date.parse takes February 30 for a day in March.
-  const isDay = date !== undefined && !Number.isNaN(Date.parse(date)) && new Date(date).toISOString().startsWith(date);
-  const ms = isDay ? Date.parse(text) : NaN;
-  return Number.isNaN(ms) ? undefined : ms;
+  try {
+    return Temporal.Instant.from(text).epochMilliseconds;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Reads a log index, or a time with its zone: a moment that is the same whenever it is read. */

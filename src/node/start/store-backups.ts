@@ -202,15 +202,11 @@ export function formerData(
 }
 
 async function restoreAside(order: RestoreOrder): Promise<BackupPoint> {
-  const worker = startThread('restore-thread', order);
-  try {
-    const outcome = await new Promise<BackupPoint | string>((resolve, reject) => {
-      worker.once('message', resolve).once('error', reject);
-      worker.once('exit', (code) => resolve(`its thread exited with code ${code}`));
-    });
-    if (typeof outcome === 'string') throw new OperationalError('SNAPSHOT', outcome);
-    return outcome;
-  } finally {
-    await worker.terminate();
-  }
+  await using worker = startThread('restore-thread', order);
+  const outcome = await new Promise<BackupPoint | string>((resolve, reject) => {
+    worker.once('message', resolve).once('error', reject);
+    worker.once('exit', (code) => resolve(`its thread exited with code ${code}`));
+  });
+  if (typeof outcome === 'string') throw new OperationalError('SNAPSHOT', outcome);
+  return outcome;
 }

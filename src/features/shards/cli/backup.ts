@@ -96,12 +96,8 @@ async function archivedIn(target: RespAddress, { members }: ShardReport): Promis
 
 /** Returns the value of a directive on the shard's leader. */
 async function settingOf(target: RespAddress, report: ShardReport, name: string): Promise<string> {
-  const leader = await connectShard(target, report);
-  try {
-    return textOf(fieldsOf(await leader.ask('CONFIG', 'GET', name)).get(name)!);
-  } finally {
-    leader.close();
-  }
+  using leader = await connectShard(target, report);
+  return textOf(fieldsOf(await leader.ask('CONFIG', 'GET', name)).get(name)!);
 }
 
 async function untilArchived(

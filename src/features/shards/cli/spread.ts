@@ -84,13 +84,9 @@ class Watch {
   }
 
   async atLeader<Result>(report: ShardReport, ask: (leader: RespClient) => Promise<Result>): Promise<Result> {
-    const leader = await connectShard(this.target, report);
-    try {
-      leader.limitSilence(PATIENCE_MS);
-      return await ask(leader);
-    } finally {
-      leader.close();
-    }
+    using leader = await connectShard(this.target, report);
+    leader.limitSilence(PATIENCE_MS);
+    return await ask(leader);
   }
 }
 
