@@ -38,7 +38,6 @@ export type Arg = string | number | Uint8Array;
 export interface Running {
   readonly args: Args;
   readonly db: { readonly number: number };
-  readonly machineVersion: number;
   readonly old: Old;
   readonly settings: ReplicatedSettings;
 }
