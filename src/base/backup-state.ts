@@ -50,7 +50,7 @@ function spanFrom(value: unknown): RestorableSpan | undefined {
 const idFrom = (value: unknown): string | undefined =>
   typeof value === 'string' && /^[\w-]{1,64}$/.test(value) ? value : undefined;
 
-/** Returns undefined for a value of another form, as in the report of an older snapshotter. */
+/** Returns undefined for a value of another form. */
 export const backupStateFrom = (value: unknown): BackupState | undefined =>
   isRecord(value)
     ? {

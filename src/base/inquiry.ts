@@ -86,7 +86,7 @@ export interface MemberView {
   readonly askerIncarnation: string;
   /** Reason why the asker was not added, if it asked for that; otherwise ''. */
   readonly refusal: string;
-  /** True if this member leads, and a majority without the asker is healthy. Builds up to 0.13.2 don't say. */
+  /** True if this member leads, and a majority without the asker is healthy. */
   readonly isHealthyWithoutAsker?: boolean;
 }
 

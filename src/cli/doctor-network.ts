@@ -128,8 +128,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
     usedBytes: number('used_memory') + number('once_bytes'),
     tier: tierAnswerOf(info),
     maxMemoryBytes: number('maxmemory'),
-    // Older releases lack the first field.
-    ceilingBytes: number('memory_ceiling_lowest_usual') || number('memory_ceiling_lowest'),
+    ceilingBytes: number('memory_ceiling_lowest_usual'),
     slowVectorFields: number('search_approximate_suggested'),
     alerts: hasData ? await alertsOf(client, info) : undefined,
     aheadMs: timeUs / 1000 - (beforeMs + afterMs) / 2,
@@ -138,7 +137,7 @@ async function answerOf(client: RespClient): Promise<NodeAnswer> {
   };
 }
 
-/** An older release, or a user without the right to HOLDFAST ALERTS, still gets what this node's INFO shows. */
+/** A user without the right to HOLDFAST ALERTS still gets what this node's INFO shows. */
 async function alertsOf(client: RespClient, info: ReadonlyMap<string, string>): Promise<readonly Alert[]> {
   try {
     return await alertsAt(client);

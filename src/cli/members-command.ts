@@ -46,7 +46,6 @@ function memberFrom(reply: RespValue): KnownMember {
     matchIndex: Number(text('match-index')),
     connected: text('connected') === '1',
     isOut: text('dropped-out') === '1',
-    // Earlier releases have no such field.
     hasData: text('data') !== '0',
   };
 }

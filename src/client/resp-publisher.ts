@@ -195,13 +195,13 @@ class Connection {
     // `close()` was called while connecting: drop the connection; the request fails as if it had broken.
     if (this.#closed) client.close();
     const reply = await answerOf(client, args);
-    // A member that was loading, or has been upgraded since, may take the secret on the next connection.
+    // A member that was loading may take the secret on the next connection.
     if (LOCKED_OUT.test(errorOf(reply) ?? '')) client.close();
     return reply;
   }
 
   /**
-   * Returns undefined if the member takes none of the secrets: it may run an older release, or have no data. The other
+   * Returns undefined if the member takes none of the secrets: it may have no data. The other
    * login then needs a new connection, since a member with too many clients closes this one.
    */
   async #bySecret(): Promise<RespClient | undefined> {

@@ -2,7 +2,7 @@
 // store and its checksum. Valid if both are present and well-formed. A peer that is asked for its newest snapshot adds
 // "index" and "term" of the last entry.
 //
-// "digest" is optional, and older releases ignore it: it lets a follower check a state that it had to rebuild. A leader
+// "digest" is optional: it lets a follower check a state that it had to rebuild. A leader
 // that has rebuilt its own state has no manifest to name, and offers the key "unstored" with a checksum of zeros.
 import { isCount } from '../base/checks.ts';
 import { OperationalError } from '../base/errors.ts';

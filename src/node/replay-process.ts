@@ -2,7 +2,7 @@
 //
 // What must hold:
 // - The process only reads, so it may be killed at any time, which frees its copy of the data. It ends with its node.
-// - Subcommands and messages stay as they are: after an upgrade in place, a running older node starts this build.
+// - Subcommands and messages stay as they are: after an upgrade in place, a running node of the previous release starts this build.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { OperationalError } from '../base/errors.ts';
 import { unblockStdio } from '../platform/log-output.ts';
@@ -140,11 +140,8 @@ export async function answerNode<Request extends object, Answer extends object, 
   if (process.send === undefined) throw new OperationalError('CONFIG', `command line: ${usage}`);
   for (const event of ['disconnect', 'error']) process.once(event, () => process.exit(0));
   const answerer = await prepare();
-  const send = (message: Response<Answer, Progress> | Answer | Progress): void => void process.send?.(message);
-  process.on('message', (message: Question<Request> | Request) => {
-    // An older node's only question about a key comes without an id, and so do the responses to it.
-    if (!('id' in message)) return answerer(message, send, send);
-    const { id, request } = message;
+  const send = (message: Response<Answer, Progress>): void => void process.send?.(message);
+  process.on('message', ({ id, request }: Question<Request>) => {
     answerer(
       request,
       (answer) => send({ id, answer }),

@@ -4,7 +4,7 @@
 //
 // A report is the byte REPORT, followed by an entry for each key (little-endian):
 //   u32 uses    u16 database    u16 length    key
-// An entry that runs past the end is ignored. Older releases ignore the whole report, which is no msgpack array.
+// An entry that runs past the end is ignored.
 //
 // What must hold:
 // - A node sends each member at most REPORT_BYTES_MAX in REPORT_MS. A full report takes no further keys, but goes on

@@ -51,8 +51,8 @@ interface Offer {
   /** Time since its client ports opened; -1: it takes no clients. */
   readonly upMs: number;
   readonly hasPlainPort: boolean;
-  /** The member leads, or forwards writes. Older releases do not say. */
-  readonly takesWrites?: boolean;
+  /** The member leads, or forwards writes. */
+  readonly takesWrites: boolean;
   /** Host of the member, if it has a TLS port whose certificate names that host. */
   readonly tlsHost: string | undefined;
 }
@@ -75,7 +75,7 @@ const isOffer = (value: unknown): value is Offer =>
   typeof value['name'] === 'string' &&
   typeof value['upMs'] === 'number' &&
   typeof value['hasPlainPort'] === 'boolean' &&
-  ['boolean', 'undefined'].includes(typeof value['takesWrites']) &&
+  typeof value['takesWrites'] === 'boolean' &&
   ['string', 'undefined'].includes(typeof value['tlsHost']);
 
 const TOPIC: Topic<null, Offer> = { name: 'takes-clients', question: NOTHING, answer: jsonCodec(isOffer) };
@@ -191,18 +191,14 @@ export class ClientMoves {
     };
   }
 
-  get #forwards(): boolean {
-    return this.#server.options.config.values['follower-writes'] === 'forward';
-  }
-
   get #takesWrites(): boolean {
-    return this.#forwards || this.#server.engine.isLeader;
+    return this.#server.options.config.values['follower-writes'] === 'forward' || this.#server.engine.isLeader;
   }
 
   async #begin(move: Move): Promise<void> {
     const { sessions, topology } = this.#server;
     const offers = (await this.#askOffers(move.deadlineMs)).filter(
-      ({ takesWrites = this.#forwards }) => takesWrites || !this.#takesWrites,
+      ({ takesWrites }) => takesWrites || !this.#takesWrites,
     );
     const samples = new Map(Array.from(sessions.values(), (session) => [session.socket.localAddr, session]));
     await Promise.all(

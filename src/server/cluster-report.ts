@@ -20,7 +20,7 @@ export interface ReportedMember extends Pick<
   readonly tlsPort: number;
   /** Addresses for clients. Nodes use `host` and the ports above. */
   readonly announced?: Announced;
-  /** Present while its disk or its engine is in trouble. Older releases never send it. */
+  /** Present while its disk or its engine is in trouble. */
   readonly isSick?: boolean;
 }
 

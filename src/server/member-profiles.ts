@@ -6,7 +6,7 @@
 // What must hold:
 // - The profile of a member that is down stays in force, also on nodes that start meanwhile.
 // - A connected member's own report counts. Of two reports about any other member, the later one counts.
-// - While no profile has any content, nothing is sent. A member of an older release has an empty profile.
+// - While no profile has any content, nothing is sent.
 // - Apply never depends on a profile.
 import { isCount } from '../base/checks.ts';
 import type { MemberAddress } from '../base/configuration.ts';

@@ -26,10 +26,6 @@ const PROBE_TOPIC = 'probe';
 /** Processes of other members whose questions are remembered. */
 const ASKERS_MAX = 64;
 const IDS_PER_BOOT = 2 ** 20;
-/** First machine version whose members understand messages between engines. */
-export const PEER_ENGINES_SINCE = 3;
-/** First machine version whose builds all answer the messages above. */
-const QUESTIONS_SINCE = 5;
 
 const JSON_LIST = '['.charCodeAt(0);
 const encoded = (...message: readonly (string | number)[]): Uint8Array => Buffer.from(JSON.stringify(message));
@@ -138,8 +134,6 @@ export class PeerQuestions {
     for (const member of this.#members.values()) {
       if (to?.includes(member.id) === false) continue;
       if (member.machineVersion === 0) absent.push(this.#absent(member, topic.name));
-      else if (member.machineVersion < ('message' in topic ? PEER_ENGINES_SINCE : QUESTIONS_SINCE))
-        skipped.push(this.#skipped(member, topic.name));
       else if (member.probe !== undefined) silent.push(member.name);
       else missing.set(member.id, member.name);
     }
@@ -190,7 +184,7 @@ export class PeerQuestions {
   ): void {
     const missing = new Map<number, string>();
     for (const { id, name, machineVersion } of this.#members.values())
-      if (machineVersion >= PEER_ENGINES_SINCE && to?.includes(id) !== false) missing.set(id, name);
+      if (machineVersion > 0 && to?.includes(id) !== false) missing.set(id, name);
     if (missing.size === 0) return;
     const id = this.#newId();
     if (answered !== undefined)

@@ -4,9 +4,8 @@
 // What must hold:
 // - Only the leader logs the setting, and whenever it differs from the members' profiles. So a value from a backup, or
 //   from a member that has since grown or left, does not stay.
-// - A member that is down still counts. One of an older release has no figure, and keeps the log from the version that
-//   has the setting.
-import { isScriptCeilingAt, SCRIPT_CEILING } from '../base/replicated-settings.ts';
+// - A member that is down still counts.
+import { SCRIPT_CEILING } from '../base/replicated-settings.ts';
 import { putSettings, RecordKind } from '../engine/machine/record-codec.ts';
 import type { ServerHost } from './host.ts';
 
@@ -34,7 +33,7 @@ export class ScriptCeiling {
     const { machine } = engine;
     if (this.#isLogging || !engine.isLeader || engine.loading || engine.isSettling || engine.logQuota.isFull) return;
     const bytes = this.lowestBytes;
-    if (!isScriptCeilingAt(machine.version, SCRIPT_CEILING) || bytes === machine.settings[SCRIPT_CEILING]) return;
+    if (bytes === machine.settings[SCRIPT_CEILING]) return;
     this.#isLogging = true;
     engine.submitInternal(
       RecordKind.setting,

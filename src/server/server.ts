@@ -48,7 +48,7 @@ import { Maintenance } from './maintenance.ts';
 import { MemberProfiles } from './member-profiles.ts';
 import { MemoryCeiling } from './memory-ceiling.ts';
 import { MemoryGate } from './memory-gate.ts';
-import { PEER_ENGINES_SINCE, PeerQuestions } from './peer-questions.ts';
+import { PeerQuestions } from './peer-questions.ts';
 import { ReliablePops } from './pops/reliable-pops.ts';
 import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import { Gaps } from './pubsub/gaps.ts';
@@ -553,7 +553,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   peersMet(others: readonly MemberVersion[]): void {
     const engines = others
-      .filter(({ machineVersion, hasData }) => machineVersion >= PEER_ENGINES_SINCE && hasData !== false)
+      .filter(({ machineVersion, hasData }) => machineVersion > 0 && hasData !== false)
       .map(({ id }) => id);
     this.pubsub.connected(engines, others);
     this.#gaps.peersMet(others);

@@ -295,7 +295,6 @@ export class Snapshots implements SnapshotApi {
     return {
       name,
       rank,
-      // Older releases name no segments, so nobody can tell which store they work on.
       isWorking: state !== 'idle' && error === '' && rank > 0,
       silentMs: Math.round(this.#host.monotonicMs() - received.atMs),
       lagMs: Math.round(this.#unarchivedMs(firstIndex > 0 ? lastIndex : this.#archivedIndex)),

@@ -189,7 +189,7 @@ test('reports neither fetch a cold value nor mark it as used', () => {
   ]);
 });
 
-test('a report that is cut short or names what the node lacks is harmless, also to an older release', () => {
+test('a report that is cut short or names what the node lacks is harmless', () => {
   const leader = nodeWith('leader', [...LFU, '--databases', '2'], 'SET k 1');
   const follower = nodeWith('follower', LFU, 'MSET k 1 gone 1', 'SELECT 9', 'SET k 1');
   run(follower, 'GET gone', 'SELECT 9', 'GET k', 'SELECT 0', 'GET k');

@@ -110,7 +110,7 @@ describe('a leader', () => {
     return node;
   }
 
-  /** Returns the proposed checkpoints, each with the index that an older release reads in it. */
+  /** Returns the proposed checkpoints, each with the index in its first field. */
   const proposed = (node: ManualNode) =>
     node.proposals.map(({ entry }) => {
       const record = new RecordView();
@@ -127,7 +127,7 @@ describe('a leader', () => {
     expect(proposed(node)).toMatchObject([{ basis: 'unopposed', previous: node.machine.lastCheckpointIndex }]);
   });
 
-  test('confirms nothing to an older release while the members differ', () => {
+  test('confirms nothing while the members differ', () => {
     const node = leaderAfterCheckpoint((member, [, index]) => [member, index, member, 0, 'serves']);
     node.clock.pass(500);
     expect(proposed(node)).toMatchObject([{ basis: 'undecided', previous: 0 }]);
@@ -169,13 +169,6 @@ describe('a leader', () => {
     node.clock.pass(2000);
     expect(proposed(node)).toMatchObject([{ basis: 'unopposed' }]);
     expect(warn.mock.calls).toEqual([[{ member: 'n2' }, expect.stringContaining('has stayed away')]]);
-  });
-
-  test('confirms its own digest at once beside an older release', () => {
-    const node = leaderAfterCheckpoint((member, [, index]) => [member, index, 1, 2, 'serves']);
-    node.othersRun(12);
-    node.clock.pass(200);
-    expect(proposed(node)).toMatchObject([{ basis: 'leader', digest: node.machine.checkpoint.digest }]);
   });
 
   test('logs the digest of others that outvote it, closes its clients, and gives its data up', () => {

@@ -387,7 +387,7 @@ describe('waits that have lost their client end', () => {
   test('the wait of a client that has sent another command', () => {
     const node = ManualNode.leader();
     const [client] = waiting(node, 'BLPOP a 0');
-    // Its node answers it without the log, as older releases do when they lose the majority.
+    // Its node answers it without the log.
     node.server.blocked.answered(1);
     node.server.fail(1, 1, 'ERR given up');
     expect(send(node, client!, 'SET b 1')).toBe(`-ERR given up\r\n${OK}`);

@@ -1,7 +1,6 @@
 // Moves between lists pass at the memory limit, so that a full queue can be worked off. Only full segments stop them.
 import { afterEach, describe, expect, test } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { Memory } from '../../src/store/memory/allocator.ts';
 import { ManualNode, sentBy } from './manual-node.ts';
@@ -63,7 +62,6 @@ function filled(sizes: readonly number[], ...directives: string[]): ManualNode {
 
 afterEach(() => {
   ManualNode.memory = {};
-  ManualNode.othersVersion = MACHINE_VERSION;
 });
 
 describe.each([
@@ -101,12 +99,6 @@ test.each([ask, forward])('full segments refuse moves and pushes, but no pop: %o
   for (const way of WAYS) send(node, way('RPOP wait'));
   expect(ask(node, ['LLEN wait'])).toBe(`:${100 - WAYS.length}\r\n`);
   expect(ask(node, [inScript(MOVES[0]!)])).toMatch(/^-OOM command not allowed: keys and values /);
-});
-
-test('a script of an older log is refused its move', () => {
-  ManualNode.othersVersion = QUEUES_MACHINE_VERSION - 1;
-  const node = filled([2 * MiB], '--maxmemory', '1mb');
-  expect(ask(node, [inScript(MOVES[0]!)])).toMatch(/^-OOM /);
 });
 
 test('COMMAND INFO shows the flags of Redis', () => {

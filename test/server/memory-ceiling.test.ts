@@ -227,7 +227,7 @@ describe('the ceiling of another member', () => {
     expect(ceilings(node)).toEqual([0, 0, '']);
   });
 
-  test('ends when it comes back with an older release, and then nothing more is sent', () => {
+  test('ends when it comes back without a profile, and then nothing more is sent', () => {
     const node = ManualNode.leader();
     deliver(node, 2, small);
     node.clock.pass(1100);

@@ -196,7 +196,7 @@ test('a node with a tier states its lowered ceiling for all data, hot and cold',
 describe("another member's lowered ceiling", () => {
   const lowered = { id: 2, sinceMs: 1, ceilingBytes: MiB, usualCeilingBytes: 64 * MiB };
 
-  test('is sent in the field that older releases read, and changes in few steps', () => {
+  test('is sent in the profile, and changes in few steps', () => {
     const asker = thinned();
     const { node } = asker;
     freeze(node);

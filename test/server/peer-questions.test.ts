@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { ANSWER_MS_MAX, type AskOptions, type Outcome, PeerQuestions } from '../../src/server/peer-questions.ts';
 import { COUNT, TEXT, type Topic } from '../../src/server/peer-topics.ts';
-import { encodeReceived } from '../../src/server/pubsub/messages.ts';
+import { encodeCounted } from '../../src/server/pubsub/messages.ts';
 import { ManualNode } from './manual-node.ts';
 
 const ADD: Topic<number, number> = { name: 'add', question: COUNT, answer: COUNT, acts: true };
@@ -188,8 +188,6 @@ test('a member is skipped if it does not know the topic, or if the question or i
   expect(skipped).toEqual([0, 1].map(() => ['n2', 'n3']));
   group.nodes.get(2)!.answerWith({ ...ADD, answer: TEXT }, () => 'many');
   expect(group.add(1)).toEqual(outcome({ 3: 1 }, { skipped: ['n2'] }));
-  group.connect(3, 3);
-  expect(group.add(1)).toEqual(outcome({}, { skipped: ['n2', 'n3'] }));
 });
 
 test('a notice is sent once, to a silent member too', () => {
@@ -209,7 +207,7 @@ test('a notice is sent once, to a silent member too', () => {
 test('other messages are left to their owners, and nonsense does nothing', () => {
   const group = new Group();
   group.holds = () => expect.unreachable();
-  expect(group.asker.receive(2, encodeReceived(5, 6))).toBe(false);
+  expect(group.asker.receive(2, encodeCounted(5, new Map()))).toBe(false);
   for (const text of ['[', '[]', '["ask"]', '["ask",1,2]', '["ask",1,"a"]', '["answer",7,"a"]', '["later",1,"a","b"]'])
     expect(group.asker.receive(2, Buffer.from(text))).toBe(true);
 });

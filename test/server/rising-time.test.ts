@@ -1,6 +1,6 @@
 // TIME: the counter that logged records share, and the node's own clock for everything that bypasses the log.
-import { afterEach, describe, expect, test } from 'vitest';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
+import { describe, expect, test } from 'vitest';
+import { MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { EntryKind, makeEntry } from '../../src/base/entry.ts';
 import type { Machine } from '../../src/engine/machine/machine.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
@@ -17,10 +17,6 @@ const SCRIPT: Command = ['EVAL', SOURCE, '0'];
 const READING_SCRIPT: Command = ['EVAL_RO', SOURCE, '0'];
 const transaction = (...commands: Command[]): Command[] => [['MULTI'], ...commands, ['EXEC']];
 const WRITE: Command = ['INCR', 'n'];
-
-afterEach(() => {
-  ManualNode.othersVersion = MACHINE_VERSION;
-});
 
 /** Returns the replies of TIME in this text, in microseconds. */
 const timesIn = (text: string): number[] =>
@@ -121,14 +117,6 @@ describe('in logged records', () => {
     let times: number[] = [];
     while (times.length === 0) times = timesIn(ask(node, [whenGone]));
     expect(times[0]).toBeGreaterThan(deadlineMs * 1000);
-  });
-
-  test('an older log keeps whole milliseconds, and has no such state', () => {
-    ManualNode.othersVersion = QUEUES_MACHINE_VERSION - 1;
-    const node = ManualNode.leader();
-    const times = timesIn(ask(node, [SCRIPT, SCRIPT, ...transaction(WRITE, READING_SCRIPT)]));
-    expect(times).toEqual(Array.from({ length: 3 }, () => node.machine.timeMs * 1000));
-    expect(node.machine.snapshotState().parts.fields).not.toHaveProperty('timeUs');
   });
 });
 

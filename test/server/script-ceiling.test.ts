@@ -1,7 +1,6 @@
 // The memory of a script until its record's first write: the leader takes it from the smallest member.
 import { afterEach, expect, test } from 'vitest';
 import { GiB, KiB, MiB } from '../../src/base/limits.ts';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { ceilingBytesOf, scriptBytesOf } from '../../src/base/memory-needs.ts';
 import { SCRIPT_CEILING } from '../../src/base/replicated-settings.ts';
 import { itemNames } from '../../src/features/shards/machine/common-items.ts';
@@ -13,7 +12,6 @@ import { ManualNode } from './manual-node.ts';
 
 afterEach(() => {
   ManualNode.serverOptions = {};
-  ManualNode.othersVersion = MACHINE_VERSION;
 });
 
 function ask(node: ManualNode, ...args: Arg[]): string {
@@ -79,18 +77,6 @@ test('a script that collects replies is stopped at the ceiling, unless it has wr
   expect(ask(node, 'EVAL_RO', collects(200), 0)).toMatch(stopped);
   expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(200)}`, 0)).toBe(':200\r\n');
   expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(250)}`, 0)).toContain('cut after a write');
-});
-
-test('the setting comes with its machine version, and leaves the memory ceiling alone', () => {
-  ManualNode.othersVersion = QUEUES_MACHINE_VERSION - 1;
-  const node = leaderWith(GiB, '--memory-limit', '2gb');
-  const { appliedIndex } = node.machine;
-  expect([ceilingOf(node), node.machine.appliedIndex]).toEqual([0, appliedIndex]);
-  expect(node.machine.snapshotState().settings.map(([name]) => name)).not.toContain(SCRIPT_CEILING);
-  node.othersRun(MACHINE_VERSION);
-  node.commitAll();
-  expect(ceilingOf(node)).toBe(512);
-  expect(node.server.ceiling.ownBytes).toBe(1643 * MiB);
 });
 
 test('the setting is in snapshots and the digest, and no item that shards have in common', () => {

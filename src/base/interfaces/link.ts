@@ -166,7 +166,7 @@ export interface MemberState extends MemberAddress {
   readonly hasData: boolean;
   /** Milliseconds since the last message from it; −1 if there was none. */
   readonly silentMs: number;
-  /** Last report of a connected member. Builds up to 0.13.2 send none. */
+  /** Last report of a connected member. */
   readonly health?: Health | undefined;
   /** Last that the member has reported since this node's start, if it has a priority or a zone. */
   readonly placement?: Placement | undefined;

@@ -84,7 +84,7 @@ export interface SnapshotterOrders {
    * one that was asked for, such a snapshot may be thinned out. Absent if there is no hurry.
    */
   readonly dueIndex?: number;
-  /** True if the time of a restart is the only reason for `dueIndex`. Older snapshotters ignore it. */
+  /** True if the time of a restart is the only reason for `dueIndex`. */
   readonly isForRestart?: boolean;
   /** Log between two snapshots that every member has room for. Absent if that is unknown. */
   readonly logBytesMax?: number;

@@ -92,8 +92,7 @@ async function rename(client: RespClient, temporary: Uint8Array, key: Sending): 
   const executed = replies.at(-1)!;
   const error = firstError(executed.kind === 'array' ? executed.items : replies);
   if (error !== undefined) return { error };
-  // Releases before 0.11 also abort a transaction with WATCH at a checkpoint.
-  if (executed.kind !== 'array') return rename(client, temporary, key);
+  if (executed.kind !== 'array') return lost;
   return textOf(executed.items[1]!) === '0' ? 'exists' : 'restored';
 }
 

@@ -1,12 +1,11 @@
 // Exchanges the members' digests of their last checkpoints, so that the leader can count them (tally.ts). A member
 // sends its report to all others whenever it changes, and each answers with its own. The leader asks again while a
-// report is missing, or its member is out. Releases before 0.13 give empty answers.
+// report is missing, or its member is out.
 //
 // A report is a JSON list: [member, checkpoint's index, digest's low half, high half, data status, has an uncleared
 // note, that note says that it was outvoted].
 import { isCount, parsedJson } from '../../base/checks.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
-import { AGREEMENT_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { Verdict } from '../../engine/machine/checkpoints.ts';
 import type { ServerHost } from '../host.ts';
 import type { Codec, Topic } from '../peer-topics.ts';
@@ -101,7 +100,6 @@ export class DigestPoll {
     const asksAgain =
       engine.isLeader &&
       nowMs - this.#sentMs >= Math.min(ASK_MS_MAX, this.#sentMs - this.#round.sinceMs) &&
-      !this.#hasOlderMember &&
       this.#others.some(isMissing);
     const text = REPORT.encode(own);
     if (text === this.#sent && !asksAgain) return;
@@ -135,9 +133,7 @@ export class DigestPoll {
   verdict(nowMs: number): (Verdict & Tally) | undefined {
     const { index, digest } = this.#server.engine.machine.checkpoint;
     const { dataStatus } = this.#healing;
-    // An older release tells no digest, and takes the leader's for the truth.
-    if (index === 0 || this.#hasOlderMember)
-      return dataStatus === 'serves' ? { index, digest, basis: 'leader', isUrgent: false } : undefined;
+    if (index === 0) return dataStatus === 'serves' ? { index, digest, basis: 'leader', isUrgent: false } : undefined;
     const result = tally(
       { digest, dataStatus },
       this.#others.map((other) => this.#participant(other, index, nowMs)),
@@ -160,13 +156,6 @@ export class DigestPoll {
       // A member that has given its data up reaches no further checkpoint.
       ballot: report?.index === index || (isConnected && report?.dataStatus === 'abstains') ? report : undefined,
     };
-  }
-
-  get #hasOlderMember(): boolean {
-    return this.#others.some(
-      ({ machineVersion, hasData }) =>
-        hasData !== false && machineVersion > 0 && machineVersion < AGREEMENT_MACHINE_VERSION,
-    );
   }
 
   get #ownReport(): Report {

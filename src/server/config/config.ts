@@ -7,6 +7,7 @@
 import { must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
+import { isBelowFloor } from '../../base/machine-version.ts';
 import {
   ADMIN_SCOPES,
   assignSetting,
@@ -72,8 +73,6 @@ function settingOf(name: ReplicatedSettingName, value: SettingValue): SettingVal
 const NEVER_LOCAL = ['reply-forms', 'search-approximate', 'admin-scope', 'reliable-pops'] as const;
 const isNeverLocal = (name: DirectiveName): name is (typeof NEVER_LOCAL)[number] =>
   NEVER_LOCAL.some((one) => one === name);
-
-const MAXMEMORY_SHARED_SINCE = settingMachineVersion('maxmemory');
 
 const isReplicated = (name: DirectiveName): name is ReplicatedSettingName & DirectiveName => directive(name).replicated;
 
@@ -154,7 +153,7 @@ export class Config {
   get maxmemory(): number {
     // Every write asks, so this goes without the lookups by name of `#current`.
     const { settings, version } = this.#cluster();
-    return version >= MAXMEMORY_SHARED_SINCE ? settings.maxmemory : this.#values.maxmemory;
+    return isBelowFloor(version) ? this.#values.maxmemory : settings.maxmemory;
   }
 
   get maxmemoryPolicy(): MaxmemoryPolicy {
@@ -197,11 +196,6 @@ export class Config {
       .filter(({ given, inForce }) => given !== inForce);
   }
 
-  /** Returns whether the directive asks for a promise that the cluster's machine version cannot keep yet. */
-  isPostponed(name: DirectiveName): boolean {
-    return name === 'reliable-pops' && this.#values[name] !== '' && !this.#isShared(name);
-  }
-
   /** Limits maxclients to the room in a process with this many descriptors. Returns whether that lowered it. */
   limitClients(descriptors: number): boolean {
     this.#clientsMax = clientsOf(descriptors);
@@ -230,7 +224,7 @@ export class Config {
     const found = new Map<string, string>();
     const show = (shown: string, name: DirectiveName): void => {
       const { format, defaultValue } = directive(name);
-      if (!found.has(shown)) found.set(shown, format(this.isPostponed(name) ? defaultValue : this.#current(name)));
+      if (!found.has(shown)) found.set(shown, format(this.#current(name)));
     };
     for (const pattern of patterns) {
       if (!/[[*?]/.test(pattern)) {

@@ -13,8 +13,7 @@ export const memberDirectives = {
     group: 'cluster',
     docs:
       'yes, on any member: after an upgrade the cluster keeps its machine version, so that you can go back to the ' +
-      'earlier release, until you run holdfast upgrade --finish. Set it as HOLDFAST_MACHINE_VERSION_HOLD, since ' +
-      'releases before 0.11.1 refuse it in a file.',
+      'earlier release, until you run holdfast upgrade --finish.',
   }),
   'leader-priority': int(0, 0, 1000, {
     group: 'cluster',

@@ -2,7 +2,6 @@
 //
 // The directive requirepass is local, but with `admin-scope cluster`, or once the default user is set, CONFIG SET also
 // logs the password's hash for that user. The other nodes never learn the password, so their own value is outdated.
-import { ADMIN_SCOPE_MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../base/machine-version.ts';
 import { valueMachineVersion, type AdminScope } from '../../base/replicated-settings.ts';
 import { hashOfRequirepass } from '../../commands/acl/user.ts';
 import type { ConfigApi } from '../../commands/api.ts';
@@ -94,23 +93,20 @@ export class RunningConfig implements ConfigApi {
     if (!isShared && local.requirepass !== undefined && engine.loading && givenScope === 'cluster' && !isClusterMode)
       return done(Errors.loading);
     const password = isShared ? local.requirepass : undefined;
-    const logPassword = (error: string | undefined): void =>
-      error === undefined && password !== undefined ? accounts.setDefaultPassword(password, done) : done(error);
-    if (replicated.length === 0) return logPassword(undefined);
+    if (replicated.length === 0)
+      return password === undefined ? done(undefined) : accounts.setDefaultPassword(password, done);
     for (const [name, value] of replicated) {
       const refusal = engine.logVersion.refusal(valueMachineVersion(name, value), name);
       if (refusal !== undefined) return done(refusal);
     }
-    // An older log needs a second record for the password, which a change of leader can lose.
-    const isOneRecord = password !== undefined && engine.machine.version >= ADMIN_SCOPE_MACHINE_VERSION;
     engine.submitInternal(
       RecordKind.setting,
       0,
       (builder) => {
         putSettings(builder, replicated);
-        if (isOneRecord) putPasswordHash(builder, hashOfRequirepass(password));
+        if (password !== undefined) putPasswordHash(builder, hashOfRequirepass(password));
       },
-      isOneRecord ? done : logPassword,
+      done,
     );
   }
 
@@ -172,12 +168,6 @@ export class RunningConfig implements ConfigApi {
         fields,
         "a replicated setting differs from this node's configuration, and the cluster's value applies: CONFIG " +
           'SET changes it on all nodes',
-      );
-    if (options.config.isPostponed('reliable-pops'))
-      options.logger.warn(
-        { machineVersion: machine.version, needs: RELIABLE_POPS_MACHINE_VERSION },
-        'reliable-pops is not in force yet, so a lost machine can still lose popped elements: upgrade all members, ' +
-          'and run holdfast upgrade --finish',
       );
   }
 

@@ -44,8 +44,6 @@ type Host = HotKeysHost &
 const ROOT = '/console/';
 /** Topic of questions between nodes, for the charts of all. The question is a page's query. */
 const SAMPLES: Topic<string, object> = { name: 'samples', question: TEXT, answer: jsonCodec<object>(isRecord) };
-/** Topic of the questions for sections of INFO. Pages of releases up to 0.13.2 derive their alerts from them. */
-const INFO: Topic<string, string> = { name: 'info', question: TEXT, answer: TEXT };
 /** Topic of the questions for slow commands. */
 const SLOW: Topic<null, object> = { name: 'slow', question: NOTHING, answer: jsonCodec<object>(isRecord) };
 /** Longest wait for the other nodes' samples. The page asks for them each second, and draws its own node with them. */
@@ -92,7 +90,6 @@ export class Console implements HttpApp {
     this.#history.start(() => this.#logins.cron());
     const { questions } = options.server;
     questions.answerWith(SAMPLES, (query) => this.#samples(new URLSearchParams(query)));
-    questions.answerWith(INFO, (sections) => options.server.info(undefined, sections.split(' ')));
     questions.answerWith(SLOW, () => this.#slow);
     answerHotKeys(options.server);
   }

@@ -308,8 +308,7 @@ function clusterRules({ text, number, size }: Fields): Rule[] {
   // A cache that may evict any key is meant to be full.
   const refusesAt = text('maxmemory_policy').startsWith('allkeys-') ? 0 : number('maxmemory');
   const ceilingBytes = number('memory_ceiling_lowest') || Infinity;
-  // Older releases lack this field.
-  const usualBytes = number('memory_ceiling_lowest_usual') || ceilingBytes;
+  const usualBytes = number('memory_ceiling_lowest_usual') || Infinity;
   const memoryBytesMax = Math.min(refusesAt || Infinity, usualBytes);
   const isNear = (bytes: number): boolean => number('used_memory') > 0.9 * bytes;
   return [

@@ -1,5 +1,5 @@
 // Gathers the alerts of the whole cluster. Each member derives those that it knows of (alert-rules.ts), and answers a
-// question for them with a JSON list. Releases up to 0.13.2 give an empty answer, and a witness is not asked.
+// question for them with a JSON list. A witness is not asked.
 //
 // What must hold:
 // - The list comes within GATHER_MS_MAX, even if this node's own consensus thread hangs.
@@ -142,8 +142,7 @@ export class Alerts implements AlertsApi {
     for (const { id, name, connected, hasData, absence, health } of group.states) {
       if (id === options.nodeId || answers.has(id) || (connected && !hasData)) continue;
       merged.delete(`${DISCONNECTED} ${name}`);
-      if (skipped.includes(name)) merged.set(name, olderRelease(name));
-      else if (!connected) merged.set(name, down(name, absence));
+      if (!connected) merged.set(name, down(name, absence));
       else if (health?.trouble !== 'stuck-engine') merged.set(name, silent(name));
     }
     return [...merged.values()];
@@ -186,14 +185,6 @@ const silent = (member: string): Alert => ({
   member,
   text: `${member} is connected, but does not answer within a second`,
   advice: 'Check its disks and its CPU, and look for a slow command',
-});
-
-const olderRelease = (member: string): Alert => ({
-  name: 'older-release',
-  severity: 'warning',
-  member,
-  text: `${member} runs an older release, which reports no alerts`,
-  advice: 'Upgrade it',
 });
 
 /** Leaves out the items that this release can't read. */

@@ -5,7 +5,7 @@
 // - No password travels, and no hash that could be tested without the secret. The question is a new nonce each time.
 //   The secret can be empty only where the peer ports listen on loopback.
 // - Members with the same password share an HMAC also while the secret is being replaced, since they share a secret.
-// - A member without an answer counts for nothing: it runs an older release, or its requirepass may not apply.
+// - A member without an answer counts for nothing: its requirepass may not apply.
 import type { Alert } from '../../base/alert.ts';
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';

@@ -25,8 +25,6 @@ const bytesOf = ({ channel, message }: Publication): number => PUBLICATION_BYTES
 class Stream {
   readonly node: number;
   readonly boot: number;
-  /** True if the sender wants reports, and false if it wants only acknowledgements. */
-  wantsReports = false;
   /** Number up to which all publications have arrived or were given up. */
   received: number;
   /** Highest number that is known to exist. If it is above `received`, publications are missing. */
@@ -83,7 +81,6 @@ export interface InboundHost {
   isWanted(publication: Publication): boolean;
   /** Returns the number of subscribers. */
   deliver(publication: Publication): number;
-  acknowledge(node: number, boot: number, number: number): void;
   report(node: number, report: Report): void;
   /** Called when publications of this node will never be delivered here. */
   onGap(node: number): void;
@@ -130,24 +127,21 @@ export class InboundPublications {
   /** Queues another node's publications. Call `deliver` afterwards. */
   take(from: number, { boot, floor, first, publications, progress }: Publications): void {
     // An earlier boot of this node had other subscribers, so nothing is missing that it has acknowledged.
-    const stream = this.#streamOf(from, boot, progress?.acknowledged ?? floor - 1);
-    stream.wantsReports = progress !== undefined;
-    stream.forgetCounts(progress?.answered ?? Infinity);
+    const stream = this.#streamOf(from, boot, progress.acknowledged);
+    stream.forgetCounts(progress.answered);
     this.#giveUp(stream, floor - 1);
     stream.known = Math.max(stream.known, first + publications.length - 1);
     // The sender repeats what is missing, and this message with it.
     if (first > stream.received + 1 || stream.waitingBytes > WAITING_BYTES_MAX) return;
     if (publications.length === 0) stream.reported = 0;
     this.#queue(stream, publications.slice(stream.received + 1 - first));
-    if (progress === undefined) this.#host.acknowledge(from, boot, stream.received);
-    else this.#unreported.add(stream);
+    this.#unreported.add(stream);
   }
 
   /** Queues a publication of this node behind those that wait. Returns false if too many of them wait. */
   takeOwn(node: number, boot: number, number: number, answered: number, publication: Publication): boolean {
     const stream = (this.#own ??= new Stream(node, boot, 0));
     if (stream.waitingBytes > WAITING_BYTES_MAX) return false;
-    stream.wantsReports = true;
     stream.received = number - 1;
     if (answered > stream.answered) stream.forgetCounts(answered);
     this.#queue(stream, [publication]);
@@ -196,7 +190,7 @@ export class InboundPublications {
         due++;
         stream.waitingBytes -= bytesOf(publication);
         stream.beforeWaiting = number;
-        if (stream.wantsReports) this.#unreported.add(stream);
+        this.#unreported.add(stream);
         const count = host.deliver(publication);
         if (count > 0 && number > stream.answered) stream.counts.push(number, count);
       }

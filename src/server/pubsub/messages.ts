@@ -1,19 +1,15 @@
 // Messages between the engines of two nodes about publish and subscribe: msgpack arrays that begin with their kind.
-//   [1, boot, floor, first, batch]   publications `first`, `first` + 1, … of the sender's boot; those before `floor` do
-//                                    not come any more. batch: msgpack of
-//   [index, shard, channel, message, …], four elements each
-//   [1, …, batch, relayed]           the same, if some come from another cluster. relayed: [at, count, sender, number,
-//                                    …], four elements for each run of them. Older releases ignore that field
-//   [1, …, relayed, acknowledged, answered]   the same for a node that reports (`Progress`). An empty batch asks it
-//                                    for a whole report. `shard` is null in a notice of lost publications
-//   [2, boot, number]                acknowledges all publications of that boot up to this number
+//   [1, boot, floor, first, batch, relayed, acknowledged, answered]   publications `first`, `first` + 1, … of the
+//                                    sender's boot; those before `floor` do not come any more. The last two are `Progress`
+//       batch: msgpack of [index, shard, channel, message, …], four elements each; `shard` is null in a notice of lost
+//                                    publications. An empty batch asks for a whole report
+//       relayed: [at, count, sender, number, …], four elements for each run that comes from another cluster
 //   [3, id, kind, names, glob]       asks for numbers of subscribers. names: an array or null; glob: a text or null;
 //                                    texts as latin1 bytes
 //   [4, id, [name, count, …]]        answers
-//   [5, boot, received, after, delivered, [number, count, …]]   takes the place of kind 2 (`Report`)
+//   [5, boot, received, after, delivered, [number, count, …]]   acknowledges publications (`Report`)
 //   [6, sender, receiver, boot, acknowledged, last]             goes to `receiver` through a third node (`Rumour`)
-// The peer is authenticated but may run another version: everything is checked, and unknown kinds are ignored. Only
-// builds of QUEUES_MACHINE_VERSION or later report, and only they get kinds 5 and 6, or the longest form of kind 1.
+// The peer is authenticated but may run another version: everything is checked, and unknown kinds are ignored.
 import { Packr } from 'msgpackr';
 import { isCount } from '../../base/checks.ts';
 import { latin1Of } from '../../base/latin1.ts';
@@ -42,7 +38,7 @@ export interface EncodedBatch {
   readonly runs: ReadonlyArray<string | number>;
 }
 
-/** Sender's view of a node that reports. */
+/** Sender's view of the receiver. */
 export interface Progress {
   /** Last number that the node has acknowledged, in any of its boots. Those between it and the floor were dropped. */
   readonly acknowledged: number;
@@ -55,7 +51,7 @@ export interface Publications {
   readonly floor: number;
   readonly first: number;
   readonly publications: readonly Publication[];
-  readonly progress?: Progress | undefined;
+  readonly progress: Progress;
 }
 
 /** Receiver's progress with the publications of one boot: after ≤ delivered ≤ received. */
@@ -82,7 +78,6 @@ export type PubSubMessage =
   | ({ readonly type: 'publications' } & Publications)
   | ({ readonly type: 'report' } & Report)
   | ({ readonly type: 'rumour' } & Rumour)
-  | { readonly type: 'received'; readonly boot: number; readonly number: number }
   | { readonly type: 'count'; readonly id: number; readonly wanted: SubscriptionQuery }
   | { readonly type: 'counted'; readonly id: number; readonly counts: ReadonlyMap<string, number> };
 
@@ -111,12 +106,9 @@ export function encodePublications(
   floor: number,
   first: number,
   { bytes, runs }: EncodedBatch,
-  progress?: Progress,
+  { acknowledged, answered }: Progress,
 ): Uint8Array {
-  const fields: unknown[] = [1, boot, floor, first, bytes];
-  if (progress !== undefined) fields.push(runs, progress.acknowledged, progress.answered);
-  else if (runs.length > 0) fields.push(runs);
-  return packr.pack(fields);
+  return packr.pack([1, boot, floor, first, bytes, runs, acknowledged, answered]);
 }
 
 export const encodeReport = ({ boot, received, after, delivered, counts }: Report): Uint8Array =>
@@ -124,8 +116,6 @@ export const encodeReport = ({ boot, received, after, delivered, counts }: Repor
 
 export const encodeRumour = ({ sender, receiver, boot, acknowledged, last }: Rumour): Uint8Array =>
   packr.pack([6, sender, receiver, boot, acknowledged, last]);
-
-export const encodeReceived = (boot: number, number: number): Uint8Array => packr.pack([2, boot, number]);
 
 export function encodeCount(id: number, { kind, names, glob }: SubscriptionQuery): Uint8Array {
   return packr.pack([
@@ -145,18 +135,15 @@ export function encodeCounted(id: number, counts: ReadonlyMap<string, number>): 
 export function decodePubSubMessage(bytes: Uint8Array): PubSubMessage | undefined {
   const fields = unpackedArray(bytes);
   if (fields === undefined) return undefined;
-  const [kind, a, b, c, d, e = [], acknowledged, answered] = fields;
+  const [kind, a, b, c, d, e, acknowledged, answered] = fields;
   if (!isCount(a)) return undefined;
   switch (kind) {
     case 1: {
       const publications = isBytes(d) && Array.isArray(e) ? decodeBatch(d, e) : undefined;
-      const progress = isCount(acknowledged) && isCount(answered) ? { acknowledged, answered } : undefined;
-      return isCount(b) && isCount(c) && publications !== undefined
-        ? { type: 'publications', boot: a, floor: b, first: c, publications, progress }
+      return isCount(b) && isCount(c) && isCount(acknowledged) && isCount(answered) && publications !== undefined
+        ? { type: 'publications', boot: a, floor: b, first: c, publications, progress: { acknowledged, answered } }
         : undefined;
     }
-    case 2:
-      return isCount(b) ? { type: 'received', boot: a, number: b } : undefined;
     case 3: {
       const wanted = decodeQuery(b, c, d);
       return wanted === undefined ? undefined : { type: 'count', id: a, wanted };

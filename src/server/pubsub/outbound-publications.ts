@@ -8,7 +8,6 @@
 //   AWAY_MS_MAX. The floor of each message tells its receiver which publications were dropped.
 // - A node is told of dropped publications even if no other follows. While it does not answer, the other nodes are
 //   asked to tell it how many there are, since this one may never reach it again.
-// - A node that is not `isReporting` gets only the messages of older releases.
 import { copyBytes } from '../../base/bytes.ts';
 import { HeldQueue } from '../../base/held-bytes.ts';
 import { MiB } from '../../base/limits.ts';
@@ -26,8 +25,6 @@ const NO_PUBLICATIONS = encodeBatch([]);
 export interface Receiver {
   readonly id: number;
   readonly isConnected: boolean;
-  /** True if it is connected, and its build reports deliveries. */
-  readonly isReporting: boolean;
 }
 
 interface Batch extends EncodedBatch {
@@ -38,7 +35,6 @@ interface Batch extends EncodedBatch {
 /** Progress of a receiver: acknowledged ≤ passed ≤ sent. */
 interface Peer {
   readonly id: number;
-  isReporting: boolean;
   /** Last number that the node has acknowledged, in any of its boots. */
   acknowledged: number;
   /** Last number that is not kept for the node any more: it is acknowledged or dropped. */
@@ -58,7 +54,7 @@ export interface OutboundOptions {
   send(to: number, bytes: Uint8Array): void;
   /** Returns the number up to which no client waits for a count. */
   answered(): number;
-  /** Returns the number up to which this reporting node is known to have delivered. */
+  /** Returns the number up to which this connected node is known to have delivered. */
   deliveredBy(node: number): number;
 }
 
@@ -129,10 +125,9 @@ export class OutboundPublications {
   setReceivers(receivers: readonly Receiver[]): void {
     const nowMs = this.#options.monotonicMs();
     for (const id of this.#peers.keys()) if (!receivers.some((each) => each.id === id)) this.#peers.delete(id);
-    for (const { id, isConnected, isReporting } of receivers) {
+    for (const { id, isConnected } of receivers) {
       const peer = this.#peers.get(id) ?? this.#addPeer(id, nowMs);
       const isBack = isConnected && peer.awaySinceMs !== undefined;
-      peer.isReporting = isReporting;
       peer.awaySinceMs = isConnected ? undefined : (peer.awaySinceMs ?? nowMs);
       if (isBack && peer.acknowledged < this.#lastClosed) this.#sendAgain(peer);
     }
@@ -142,7 +137,6 @@ export class OutboundPublications {
     const passed = this.#lastClosed;
     const peer: Peer = {
       id,
-      isReporting: false,
       acknowledged: 0,
       passed,
       sent: passed,
@@ -154,8 +148,9 @@ export class OutboundPublications {
     return peer;
   }
 
-  isReporting(id: number): boolean {
-    return this.#peers.get(id)?.isReporting === true;
+  isConnected(id: number): boolean {
+    const peer = this.#peers.get(id);
+    return peer !== undefined && peer.awaySinceMs === undefined;
   }
 
   acknowledged(from: number, number: number): void {
@@ -179,16 +174,16 @@ export class OutboundPublications {
     }
   }
 
-  #post({ id, isReporting, acknowledged, passed }: Peer, first: number, batch: EncodedBatch): void {
+  #post({ id, acknowledged, passed }: Peer, first: number, batch: EncodedBatch): void {
     const options = this.#options;
-    const progress = isReporting ? { acknowledged, answered: options.answered() } : undefined;
+    const progress = { acknowledged, answered: options.answered() };
     options.send(id, encodePublications(options.boot, passed + 1, first, batch, progress));
   }
 
   /** Tells a node the floor, and asks it for a whole report. */
   probe(id: number): void {
     const peer = this.#peers.get(id);
-    if (peer?.isReporting === true) this.#post(peer, peer.sent + 1, NO_PUBLICATIONS);
+    if (peer !== undefined && peer.awaySinceMs === undefined) this.#post(peer, peer.sent + 1, NO_PUBLICATIONS);
   }
 
   #sendAgain(peer: Peer): void {
@@ -202,8 +197,7 @@ export class OutboundPublications {
   #spreadRumour({ id: receiver, acknowledged }: Peer): void {
     const { node: sender, boot } = this.#options;
     const rumour = encodeRumour({ sender, receiver, boot, acknowledged, last: this.#lastClosed });
-    for (const { id, isReporting } of this.#peers.values())
-      if (isReporting && id !== receiver) this.#options.send(id, rumour);
+    for (const id of this.#peers.keys()) if (this.isConnected(id) && id !== receiver) this.#options.send(id, rumour);
   }
 
   cron(nowMs: number): void {
@@ -213,7 +207,7 @@ export class OutboundPublications {
       if (nowMs - peer.progressMs <= RESEND_MS) continue;
       const isLacking = peer.acknowledged < last;
       if (isLacking) this.#spreadRumour(peer);
-      if (isLacking || (peer.isReporting && this.#options.deliveredBy(peer.id) < last)) this.#sendAgain(peer);
+      if (isLacking || (this.isConnected(peer.id) && this.#options.deliveredBy(peer.id) < last)) this.#sendAgain(peer);
     }
     this.#forget();
   }

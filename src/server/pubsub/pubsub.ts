@@ -3,11 +3,10 @@
 // What must hold:
 // - No node delivers a client's publication before it has applied what that client had written before.
 // - A message from the log does not overtake a plain one that this node has received (sessions/logged-messages.ts).
-// - PUBLISH is answered once this node and all connected nodes that report have delivered (awaited-deliveries.ts).
+// - PUBLISH is answered once this node and all connected nodes have delivered (awaited-deliveries.ts).
 // - `onGap` is called as soon as this node knows that its subscribers will never get a publication.
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
-import { QUEUES_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type {
   CountsOrError,
   PublicationKind,
@@ -26,7 +25,6 @@ import {
   decodePubSubMessage,
   encodeCount,
   encodeCounted,
-  encodeReceived,
   encodeReport,
   type Publication,
   type Relayed,
@@ -36,7 +34,7 @@ import { OutboundPublications } from './outbound-publications.ts';
 import { RelayOrder } from './relay-order.ts';
 import { type Delivery, type Subscriber, Subscriptions } from './subscriptions.ts';
 
-/** Counts travel in messages of their own, which older builds know too. */
+/** Counts travel in messages of their own, since names of channels are bytes. */
 const COUNT_TOPIC: OwnMessages<SubscriptionQuery> = { name: 'subscribers', message: encodeCount };
 
 const NO_BYTES = new Uint8Array(0);
@@ -88,7 +86,6 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
       appliedIndex,
       isWanted: ({ kind, channel }) => kind !== 'lost' && (hasReplicas() || this.local.mayHear(kind, channel)),
       deliver: (publication) => this.#deliver(publication),
-      acknowledge: (to, boot, number) => send(to, encodeReceived(boot, number)),
       report: (to, report) => (to === node ? this.#awaited.reported(node, report) : send(to, encodeReport(report))),
       onGap,
     });
@@ -153,7 +150,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
 
   /**
    * Publishes a batch of another cluster: channels and messages in turn. An empty batch says that earlier ones were
-   * lost; only builds that report can read that.
+   * lost.
    */
   relay(args: readonly Uint8Array[], relayed: Relayed): void {
     if (args.length === 0) this.#publish('lost', NO_BYTES, NO_BYTES, relayed);
@@ -205,17 +202,13 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
 
   // --- Other nodes
 
-  /** Takes the connected nodes that understand these messages, and all other members. */
+  /** Takes the connected nodes with data, and all other members. */
   connected(nodes: readonly number[], others: readonly MemberVersion[]): void {
     const receivers = others
       .filter(({ hasData }) => hasData !== false)
-      .map(({ id, machineVersion }) => ({
-        id,
-        isConnected: nodes.includes(id),
-        isReporting: machineVersion >= QUEUES_MACHINE_VERSION,
-      }));
+      .map(({ id }) => ({ id, isConnected: nodes.includes(id) }));
     this.#out.setReceivers(receivers);
-    this.#awaited.setNodes([this.#options.node, ...nodes.filter((id) => this.#out.isReporting(id))]);
+    this.#awaited.setNodes([this.#options.node, ...nodes]);
   }
 
   /** Handles a message of another node. Unreadable ones are from a later version and are ignored. */
@@ -226,15 +219,12 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
         this.#inbound.take(from, message);
         this.#inbound.deliver();
         return;
-      case 'received':
-        if (message.boot === this.#options.boot()) this.#out.acknowledged(from, message.number);
-        return;
       case 'report':
         if (message.boot === this.#options.boot()) this.#reported(from, message);
         return;
       case 'rumour':
         if (message.receiver === this.#options.node) this.#inbound.takeRumour(message);
-        else if (message.sender === from && this.#out.isReporting(message.receiver))
+        else if (message.sender === from && this.#out.isConnected(message.receiver))
           this.#options.send(message.receiver, bytes);
         return;
       case 'count':

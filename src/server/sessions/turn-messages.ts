@@ -1,6 +1,6 @@
 // Messages by which the leader hands out turns at a watched key (watch-turns.ts):
 //   u8 TURN    u8 kind    u16 database (little-endian)    key
-// Older releases ignore them, since they are no msgpack arrays. Any of them may be lost.
+// Any of them may be lost.
 import { copyBytes } from '../../base/bytes.ts';
 import { KiB } from '../../base/limits.ts';
 

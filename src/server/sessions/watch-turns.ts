@@ -15,7 +15,6 @@
 // - A follower that has let a turn run out gets none for BARRED_MS, so a sick one costs the others little.
 import { keyId } from '../../base/key-id.ts';
 import { latin1Of } from '../../base/latin1.ts';
-import { FAIR_TURNS_MACHINE_VERSION } from '../../base/machine-version.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Watch } from '../../engine/machine/watch-table.ts';
 import type { Args } from '../../resp/args.ts';
@@ -191,11 +190,10 @@ export class WatchTurns implements CommandCheck, WatchTurnsApi {
     }
   }
 
-  /** Returns the leader that can be asked for turns, or SELF. A leader of an older release would not answer. */
+  /** Returns the leader that can be asked for turns, or SELF. */
   #leaderFor(key: Uint8Array): number {
-    const { isLeader, leader, machine } = this.#server.engine;
-    const asksLeader = !isLeader && machine.version >= FAIR_TURNS_MACHINE_VERSION && key.length <= TURN_KEY_BYTES_MAX;
-    return asksLeader ? leader : SELF;
+    const { isLeader, leader } = this.#server.engine;
+    return !isLeader && key.length <= TURN_KEY_BYTES_MAX ? leader : SELF;
   }
 
   /** Gives the turn to the next client. Returns false if none waits. */

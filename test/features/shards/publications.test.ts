@@ -8,6 +8,8 @@ import type { Arg } from '../../../src/server/links/connection.ts';
 import { decodePubSubMessage, encodeBatch, encodePublications } from '../../../src/server/pubsub/messages.ts';
 import { type ManualClock, ManualNode, resp } from '../../server/manual-node.ts';
 
+const progress = { acknowledged: 0, answered: 0 };
+
 const IN_SHARD = ['--shard', 'a', '--cluster-secret', 'the-same-on-all-shards'];
 
 /** Node of another shard, which publishes to shard a. */
@@ -173,7 +175,7 @@ test('a node that catches up with the log delivers the publications of other nod
       channel: Buffer.from('news'),
       message: Buffer.from(String(offset)),
     }));
-    member.receive(from, encodePublications(1, 1, 1, encodeBatch(publications)));
+    member.receive(from, encodePublications(1, 1, 1, encodeBatch(publications), progress));
   };
   take(3, 2, 5, 9);
   take(2, 1, 3, 4);
@@ -186,16 +188,16 @@ test('a message between nodes says which of its publications are relayed', () =>
   const bytes = Buffer.from('x');
   const plain = { index: 1, kind: 'channel' as const, channel: bytes, message: bytes };
   const sent = [undefined, one, one, other, undefined, other].map((relayed) => ({ ...plain, relayed }));
-  const message = encodePublications(7, 1, 1, encodeBatch(sent));
+  const message = encodePublications(7, 1, 1, encodeBatch(sent), progress);
   expect(decodePubSubMessage(message)).toEqual({
     type: 'publications',
     boot: 7,
     floor: 1,
     first: 1,
     publications: sent,
+    progress,
   });
-  const fields = unpack(encodePublications(7, 1, 1, encodeBatch(sent.map(() => plain)))) as unknown[];
-  expect(decodePubSubMessage(pack([...fields, [5, 2, 'b/1/7', 1]]))).toBeUndefined();
+  expect(decodePubSubMessage(pack((unpack(message) as unknown[]).with(5, [5, 2, 'b/1/7', 1])))).toBeUndefined();
 });
 
 test('batches of other senders are never dropped', () => {

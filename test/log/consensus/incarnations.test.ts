@@ -22,7 +22,6 @@ const BOOK: MemberLookup = {
   isRemoved: (id) => id === 4,
   newest: { index: 9, configuration: initialConfiguration(MEMBERS) },
 };
-const silent = (): void => undefined;
 
 const identity = (nodeId: number, incarnation: string): PeerIdentity => ({
   nodeId,

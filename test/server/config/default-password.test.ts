@@ -14,7 +14,6 @@ const CLUSTER = ['--requirepass', 'one'];
 
 afterEach(() => {
   ManualNode.serverOptions = {};
-  ManualNode.othersVersion = MACHINE_VERSION;
 });
 
 function run(node: ManualNode, client: ManualSocket, ...commands: string[]): string {
@@ -71,28 +70,6 @@ test.each([
   admin.send('AUTH one', 'CONFIG SET requirepass two');
   expect(admin.take()).toMatch(replies);
   expect(node.server.options.config.values.requirepass).toBe(password);
-});
-
-test('an older log has the scope node whatever the file says, and refuses the setting', () => {
-  ManualNode.othersVersion = 13;
-  const { node, ask } = start(...CLUSTER);
-  expect(ask('CONFIG SET requirepass two')).toBe(OK);
-  expect(node.machine.users.isDefaultSet).toBe(false);
-  expect(ask('CONFIG SET admin-scope cluster requirepass three')).toMatch(/^-.*needs machine version 14/);
-  expect(opening(node)).toEqual(['two']);
-});
-
-test('an older log gets the password of a default user that is set in a record of its own', () => {
-  ManualNode.othersVersion = 13;
-  const { node, admin, ask } = start('--requirepass', 'one');
-  ask('ACL SETUSER default -flushall');
-  admin.send('CONFIG SET requirepass two maxmemory 0');
-  expect(logged(node)).not.toMatch(/[0-9a-f]{64}/);
-  node.commitAll();
-  expect(admin.take()).toBe('');
-  node.commitAll();
-  expect(admin.take()).toBe(OK);
-  expect(opening(node)).toEqual(['two']);
 });
 
 test('a password and replicated settings share one record, and local directives wait for it', () => {

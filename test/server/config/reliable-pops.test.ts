@@ -1,6 +1,6 @@
 // The setting reliable-pops: its patterns from each source, and its absence from the logs of older machine versions.
-import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { RELIABLE_POPS_BYTES_MAX, ReplicatedSettings } from '../../../src/base/replicated-settings.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -12,15 +12,10 @@ import { MemoryFiles } from '../memory-files.ts';
 
 const NAME = 'reliable-pops';
 const FILE = '/etc/holdfast.conf';
-const OLDER = RELIABLE_POPS_MACHINE_VERSION - 1;
 const OK = '+OK\r\n';
 /** The last byte of à is a space in latin1. */
 const TEXT = 'queue:* voilà:[a-c]? 😀\\*\x06';
 const BYTES = Buffer.from(TEXT).toString('latin1');
-
-afterEach(() => {
-  ManualNode.othersVersion = MACHINE_VERSION;
-});
 
 /** Returns the reply, a character for each byte. */
 function ask(node: ManualNode, ...args: readonly string[]): string {
@@ -121,7 +116,7 @@ test('the patterns are in the digest and in snapshots, apart from the integers t
 test.each([
   ['the patterns of the cluster', MACHINE_VERSION, BYTES, BYTES],
   ['that the cluster has none', MACHINE_VERSION, '', ''],
-  ['nothing over patterns that are not in force yet', OLDER, '', 'given'],
+  ['nothing over patterns that are not in force yet', 14, '', 'given'],
 ])('CONFIG REWRITE writes %s', (_, version, inForce, written) => {
   const files = filesWith(written === 'given' ? `${NAME} given\n` : `${NAME} given\n${NAME} too\n`);
   const settings = Object.assign(new ReplicatedSettings(), { [NAME]: inForce });
@@ -134,41 +129,4 @@ test('a node warns if the cluster has other patterns than its configuration', ()
   expect(node.server.options.config.overruled()).toEqual([]);
   ask(node, 'CONFIG', 'SET', NAME, 'ö');
   expect(node.server.options.config.overruled()).toEqual([{ directive: NAME, given: 'ä', inForce: 'ö' }]);
-});
-
-describe('below machine version 15', () => {
-  test.each([1, 12, OLDER])('no entry and no snapshot names the setting, from a beginning at version %i', (version) => {
-    ManualNode.othersVersion = version;
-    const committed = vi.spyOn(ManualNode.prototype, 'commitOne');
-    onTestFinished(() => committed.mockRestore());
-    const log = (): string => Buffer.concat(committed.mock.calls.map(([{ entry }]) => entry)).toString('latin1');
-    const node = ManualNode.leader(`--${NAME}`, 'ä:*');
-    node.othersRun(OLDER);
-    node.commitAll();
-    for (const value of ['a', ''])
-      expect(ask(node, 'CONFIG', 'SET', NAME, value)).toMatch(
-        /^-ERR 'reliable-pops' needs machine version 15 and the cluster is at 14 until every member runs it/,
-      );
-    expect(log()).toContain('admin-scope');
-    expect(log() + Buffer.from(snapshotOf(node.machine).sidecar).toString()).not.toMatch(/reliable-pops|textSettings/);
-    expect([node.machine.settings[NAME], shown(node)]).toEqual(['', '']);
-
-    node.othersRun(MACHINE_VERSION);
-    node.commitAll();
-    expect([node.machine.settings[NAME], shown(node)]).toEqual(['\xc3\xa4:*', '\xc3\xa4:*']);
-  });
-
-  test.each([
-    ['with patterns warns once that they are not in force', 'a', 1],
-    ['without patterns does not warn', '', 0],
-  ])('a node %s', (_, patterns, count) => {
-    ManualNode.othersVersion = OLDER;
-    const node = ManualNode.leader(`--${NAME}`, patterns);
-    const warnings = watchWarnings(node);
-    const warning = [{ machineVersion: OLDER, needs: 15 }, expect.stringContaining('is not in force yet')];
-    expect([warnings(), warnings()]).toEqual([Array(count).fill(warning), []]);
-    node.othersRun(MACHINE_VERSION);
-    node.commitAll();
-    expect(warnings()).toEqual([]);
-  });
 });

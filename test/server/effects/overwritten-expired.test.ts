@@ -1,7 +1,6 @@
 // A key that has expired leaves with its event and a deletion for replicas, whichever write meets it first.
 // any-command.ts has a maker for each write, so a new command is tested here without being named.
-import { afterEach, expect, test } from 'vitest';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { Audience } from '../../../src/commands/effects/effects.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -14,10 +13,6 @@ const SAMPLES = 4;
 /** Writes that take keys away without events, as in Redis. */
 const OF_DATABASES = /^(flush|swapdb|memcached\|flush)/;
 const KEY = new RegExp(`^(${[...KEY_PREFIXES, 'hll'].join('|')})\\d$`);
-
-afterEach(() => {
-  ManualNode.othersVersion = MACHINE_VERSION;
-});
 
 class Observed {
   readonly node: ManualNode;
@@ -140,25 +135,19 @@ test('an import overwrites an expired key, since its source sends the deletions'
   expect(observed.run(['MULTI', 'HOLDFAST IMPORTED', 'SET k w', 'EXEC'])).toEqual(['k overwritten', 'k set']);
 });
 
-test.each([
-  [QUEUES_MACHINE_VERSION - 1, ['k', 'other']],
-  [QUEUES_MACHINE_VERSION, ['other', 'k']],
-])('in a log of version %i the dense order is then %j', (version, order) => {
-  ManualNode.othersVersion = version;
+test('an overwritten key that had expired goes to the end of the dense order', () => {
   const observed = new Observed();
   observed.run(['SET k v', 'SET other v']);
   observed.expire(['k']);
   observed.run(['SET k w']);
   const { keyspace } = observed.node.machine;
-  expect([0, 1].map((position) => keyspace.keyText(keyspace.database(0).at(position)))).toEqual(order);
+  expect([0, 1].map((position) => keyspace.keyText(keyspace.database(0).at(position)))).toEqual(['other', 'k']);
 });
 
 test.each([
-  ['redis-7', QUEUES_MACHINE_VERSION, ['k']],
-  ['redis-8', QUEUES_MACHINE_VERSION, []],
-  ['redis-7', QUEUES_MACHINE_VERSION - 1, []],
-])('SWAPDB brings a blocked pop an expired key: with %s in version %i, replicas delete %j', (forms, version, keys) => {
-  ManualNode.othersVersion = version;
+  ['redis-7', ['k']],
+  ['redis-8', []],
+])('SWAPDB brings a blocked pop an expired key: with %s, replicas delete %j', (forms, keys) => {
   const observed = new Observed('--reply-forms', forms);
   const blocked = observed.node.connect();
   blocked.send('BRPOP k 0');

@@ -67,7 +67,11 @@ test.each<[object, string, RegExp]>([
   [{ follow_link: 'copying' }, 'warning standby-copying', /serves no keys/],
   [{ follow_lag_seconds: 90 }, 'warning standby-lag', /behind its primary/],
   [{ follow_fencing: 'e:1' }, 'warning not-fenced', /e:1 has not been reached/],
-  [{ used_memory: 95, maxmemory: 900, memory_ceiling_lowest: 100 }, 'warning memory', /95B of 100B/],
+  [
+    { used_memory: 95, maxmemory: 900, memory_ceiling_lowest: 100, memory_ceiling_lowest_usual: 100 },
+    'warning memory',
+    /95B of 100B/,
+  ],
   [{ used_memory: 95, memory_ceiling_lowest: 90, memory_ceiling_lowest_usual: 100 }, 'warning memory', /95B of 100B/],
   [{ used_memory: 50, memory_ceiling_lowest: 50, memory_ceiling_lowest_usual: 100 }, 'warning memory', /lowered.* 50B/],
   [{ raft_refused_records: 1 }, 'warning refused-records', /refused/],
@@ -145,13 +149,13 @@ test("an alert appears once and in the leader's words, the critical ones first",
   expect(list()).toEqual([ofLeader[1], ofLeader[0], alert('clock', 'n3')]);
 });
 
-test('a member that is silent, or of an older release, is an alert and hides no other', () => {
+test('a member that is silent, or answers nonsense, is an alert and hides no other', () => {
   const node = ManualNode.leader();
   const list = gather(node, { 3: [alert('clock', 'n3')] });
   expect(list()).toBeUndefined();
   node.clock.pass(GATHER_MS_MAX);
   expect(brief(list()!)).toEqual(['member-silent n2', 'clock n3']);
-  expect(brief(gather(node, { 2: '', 3: '{' })()!)).toEqual(['older-release n2', 'older-release n3']);
+  expect(brief(gather(node, { 2: '', 3: '{' })()!)).toEqual(['member-silent n2', 'member-silent n3']);
 });
 
 test('a member that is down is one alert, and a cut between two others is named', () => {

@@ -1,11 +1,8 @@
 // `reliable-pops` on one node: which pops are kept, what confirms them, and how their elements return.
-import { afterEach, describe, expect, test } from 'vitest';
-import { MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { describe, expect, test } from 'vitest';
 import type { SessionView } from '../../../src/server/sessions/session-view.ts';
 import { ManualNode } from '../manual-node.ts';
 import { JOBS, pass, queues, RELIABLE, Worker } from './workers.ts';
-
-afterEach(() => void (ManualNode.othersVersion = MACHINE_VERSION));
 
 const POPS = [
   'LPOP q',
@@ -325,12 +322,6 @@ describe('nothing is kept', () => {
     const { kept, worker } = queues();
     expect(JSON.stringify(commands.map((command) => worker.ask(command)).at(-1))).toMatch(/"[ax]"/);
     expect(kept.size).toBe(0);
-  });
-
-  test('before the machine version that has the setting', () => {
-    ManualNode.othersVersion = RELIABLE_POPS_MACHINE_VERSION - 1;
-    const { kept, worker } = queues();
-    expect([worker.ask('LPOP q'), kept.size]).toEqual(['a', 0]);
   });
 });
 

@@ -1,7 +1,6 @@
 // Kept pops when keys leave their cluster: in a switchover, a move of slots, a failover and a restore.
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { KiB } from '../../../src/base/limits.ts';
-import { MACHINE_VERSION, RELIABLE_POPS_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { SlotSet } from '../../../src/base/slot-set.ts';
 import { slotOfName } from '../../../src/commands/cluster/slots.ts';
 import { HOLD_MS } from '../../../src/commands/pops/kept-pops.ts';
@@ -28,8 +27,6 @@ import {
   until,
 } from './handovers.ts';
 import { JOBS, pass, RELIABLE, Worker } from './workers.ts';
-
-afterEach(() => void (ManualNode.othersVersion = MACHINE_VERSION));
 
 const LIST = `LRANGE ${QUEUE} 0 -1`;
 /** A key that `reliable-pops` names, in a slot of the source that does not move. */
@@ -422,24 +419,6 @@ describe('a standby', () => {
     expect(await regions.ask(b, `HOLDFAST FOLLOW ${a.address}`)).toMatch(/this cluster has keys/);
     await regions.becomeStandby(b, a, ' FLUSH');
     expect(b.node.machine.keptPops.size).toBe(0);
-  });
-
-  test('holds back no pop while its version is older, and switches over after its upgrade', async () => {
-    ManualNode.othersVersion = RELIABLE_POPS_MACHINE_VERSION - 1;
-    const { regions, a, b } = await pair();
-    a.node.othersRun(MACHINE_VERSION);
-    await regions.until('the upgrade', () => a.node.machine.version === MACHINE_VERSION);
-    for (const command of ['CONFIG SET reliable-pops q*', 'RPUSH q a b']) a.ask(command);
-    const worker = stuckWorker(a.node, 'LPOP q');
-    b.ask('HOLDFAST PROMOTE');
-    await regions.pass(2000);
-    expect(b.info('follow_problem')).toMatch(/upgrade this cluster/);
-    expect([a.node.machine.keptPops.hold, b.node.machine.settings['reliable-pops']]).toEqual([undefined, '']);
-    b.node.othersRun(MACHINE_VERSION);
-    await regions.until('the hold', () => a.node.machine.keptPops.hold !== undefined);
-    worker.reset();
-    await regions.until('the takeover', () => b.role === 'primary');
-    expect([b.ask('LRANGE q 0 -1'), b.node.machine.settings['reliable-pops']]).toEqual([['a', 'b'], 'q*']);
   });
 });
 

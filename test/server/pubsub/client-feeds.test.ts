@@ -2,13 +2,14 @@
 // which replies.
 import { afterEach, describe, expect, test } from 'vitest';
 import type { EngineMessage } from '../../../src/base/interfaces/link.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import {
   decodePubSubMessage,
   encodeBatch,
   encodeCount,
   encodeCounted,
   encodePublications,
-  encodeReceived,
+  encodeReport,
   type Publication,
   type PubSubMessage,
 } from '../../../src/server/pubsub/messages.ts';
@@ -41,6 +42,12 @@ const publication = (index: number, text: string): Publication => ({
   message: Buffer.from(text),
 });
 
+/** Returns the nodes that have been sent publications since the last call. */
+const withPublications = (node: ManualNode): number[] =>
+  said(node).flatMap(({ to, message: each }) =>
+    each?.type === 'publications' && each.publications.length > 0 ? to : [],
+  );
+
 function receive(
   node: ManualNode,
   first: number,
@@ -50,7 +57,10 @@ function receive(
   node.deliver({
     type: 'from-engine',
     from,
-    payload: encodePublications(boot, floor, first, encodeBatch(publications)),
+    payload: encodePublications(boot, floor, first, encodeBatch(publications), {
+      acknowledged: floor - 1,
+      answered: 0,
+    }),
   });
 }
 
@@ -240,44 +250,53 @@ describe('changes of keys', () => {
 describe('other nodes', () => {
   test('hear a publication with the index that its sender had, until they acknowledge it', () => {
     const node = ManualNode.leader();
-    node.othersRun(10);
+    node.othersDeliver = false;
+    const report = encodeReport({ boot: 7, received: 2, after: 0, delivered: 2, counts: [] });
     said(node);
     const client = node.connect();
     client.send('SET k v', 'PUBLISH c one', 'SPUBLISH c two');
     node.commitAll();
     const index = node.machine.appliedIndex;
     const publications = [publication(index, 'one'), { ...publication(index, 'two'), kind: 'shard' as const }];
-    const expected = { type: 'publications', boot: 7, floor: 1, first: 1, publications };
+    const expected = {
+      type: 'publications',
+      boot: 7,
+      floor: 1,
+      first: 1,
+      publications,
+      progress: { acknowledged: 0, answered: 0 },
+    };
     expect(said(node)).toEqual([2, 3].map((to) => ({ to, message: expected })));
-    node.deliver({ type: 'from-engine', from: 2, payload: encodeReceived(7, 2) });
+    node.deliver({ type: 'from-engine', from: 2, payload: report });
     node.clock.pass(1000);
-    expect(said(node)).toEqual([{ to: 3, message: expected }]);
-    node.deliver({ type: 'from-engine', from: 3, payload: encodeReceived(7, 2) });
+    expect(withPublications(node)).toEqual([3]);
+    node.deliver({ type: 'from-engine', from: 3, payload: report });
     node.clock.pass(1000);
     expect(said(node)).toEqual([]);
   });
 
   test('a node that comes back gets what it missed; one that was down for long does not', () => {
     const node = ManualNode.leader();
+    node.othersDeliver = false;
     const there = (...ids: number[]): void =>
       node.deliver({
         type: 'versions',
-        others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion: ids.includes(id) ? 3 : 0 })),
+        others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion: ids.includes(id) ? MACHINE_VERSION : 0 })),
       });
     there(2);
     node.clock.pass(12_000);
     said(node);
     const client = node.connect();
     client.send('PUBLISH c one');
-    expect(said(node).map(({ to }) => to)).toEqual([2]);
+    expect(withPublications(node)).toEqual([2]);
     node.clock.pass(200);
     there();
     there(2, 3);
-    expect(said(node).map(({ to }) => to)).toEqual([2]);
+    expect(withPublications(node)).toEqual([2]);
     there(3);
     node.clock.pass(12_000);
     there(2, 3);
-    expect(said(node)).toEqual([]);
+    expect(withPublications(node)).toEqual([]);
   });
 
   test('their publications are heard once, in order, when this node has applied what their senders had', () => {
@@ -297,8 +316,8 @@ describe('other nodes', () => {
     node.connect().send('SET k v');
     node.commitAll();
     expect(listener.take()).toBe(message('c', 'c'));
-    const received = said(node).flatMap(({ message: each }) => (each?.type === 'received' ? [each.number] : []));
-    expect(received).toEqual([1, 1, 3]);
+    const received = said(node).flatMap(({ message: each }) => (each?.type === 'report' ? [each.received] : []));
+    expect(received).toEqual([1, 1, 3, 3]);
   });
 
   test('a sender that has started anew counts anew, and late messages of its earlier boot are heard once', () => {
@@ -360,10 +379,10 @@ describe('other nodes', () => {
       Buffer.from('x'),
       Buffer.alloc(0),
       Buffer.from([0x91, 0xc1]),
-      encodePublications(1, 1, 1, { bytes: Buffer.from('x'), runs: [] }),
+      encodePublications(1, 1, 1, { bytes: Buffer.from('x'), runs: [] }, { acknowledged: 0, answered: 0 }),
     ])
       node.deliver({ type: 'from-engine', from: 2, payload });
-    expect(said(node).filter(({ message: each }) => each?.type === 'received')).toEqual([]);
+    expect(said(node).filter(({ message: each }) => each?.type === 'report')).toEqual([]);
   });
 });
 

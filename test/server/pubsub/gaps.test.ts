@@ -45,10 +45,10 @@ const SENTINEL_PORT = ['--sentinel-port', '26379'];
 const SUBSCRIBERS = ['channel', 'pattern', 'shard', 'sentinelAndMore', 'mixed', 'redirectsToMixed'];
 const CACHES = ['tracking', 'invalidations', 'redirects', 'silentTarget', 'redirectsToSilent'];
 
-/** Delivers one publication as an older release sends it. */
+/** Delivers one publication of node 2. */
 function receive(node: ManualNode, floor: number, first: number, boot = 1): void {
   const publication = { index: 0, kind: 'channel' as const, channel: Buffer.from('c'), message: Buffer.from('m') };
-  const payload = encodePublications(boot, floor, first, encodeBatch([publication]));
+  const payload = encodePublications(boot, floor, first, encodeBatch([publication]), { acknowledged: 0, answered: 0 });
   node.deliver({ type: 'from-engine', from: 2, payload });
 }
 
@@ -133,14 +133,6 @@ describe('skipped publications', () => {
     expect(listener.closing).toBe(false);
     receive(node, 1, 1, 3);
     expect([heard(listener), listener.closing]).toEqual([['m', 'm'], true]);
-  });
-
-  test('are noticed from the floor of an older release', () => {
-    const node = ManualNode.leader();
-    const listener = subscriber(node);
-    receive(node, 5, 5);
-    receive(node, 7, 7);
-    expect([heard(listener), listener.closing]).toEqual([['m'], true]);
   });
 
   test.each([

@@ -16,7 +16,7 @@ function queue() {
     answered: () => 0,
     deliveredBy: () => 0,
   });
-  const connect = (isConnected: boolean): void => outbound.setReceivers([{ id: 2, isConnected, isReporting: false }]);
+  const connect = (isConnected: boolean): void => outbound.setReceivers([{ id: 2, isConnected }]);
   connect(false);
   return {
     outbound,

@@ -108,24 +108,6 @@ describe('the reply', () => {
     client.send('PUBLISH c b');
     expect(client.take()).toBe(':0\r\n');
   });
-
-  test('does not wait for an older build, which gets only the messages that it knows', () => {
-    const trio = new Trio();
-    const listener = subscriber(trio.nodes[2]);
-    trio.versions[2] = 10;
-    trio.announce();
-    trio.fateOf = ({ from }) => (from === 3 ? 'lost' : 'arrives');
-    expect(trio.publish(1, 'a')).toBe(':0\r\n');
-    trio.pass(2000);
-    trio.cut(1, 2);
-    trio.publish(1, 'b');
-    trio.pass(2000);
-    const forms = trio.carried.filter(({ to }) => to === 3).map((parcel) => fieldsOf(parcel));
-    expect(new Set(forms.map((fields) => `kind ${String(fields[0])}, ${fields.length} fields`))).toEqual(
-      new Set(['kind 1, 5 fields']),
-    );
-    expect(heard(listener)).toEqual(['a', 'b']);
-  });
 });
 
 describe('a pipeline', () => {

@@ -30,7 +30,6 @@ export function statOf(node: ManualNode, name: string): number {
 export class Trio {
   readonly nodes: [ManualNode, ManualNode, ManualNode];
   /** Machine version of each node's build. */
-  readonly versions = [MACHINE_VERSION, MACHINE_VERSION, MACHINE_VERSION];
   /** Messages that have arrived, and the warnings of all nodes. */
   readonly carried: Parcel[] = [];
   readonly warnings: object[] = [];
@@ -59,13 +58,13 @@ export class Trio {
     return node;
   }
 
-  /** Tells each node which others are connected, and their versions. */
+  /** Tells each node which others are connected. */
   announce(): void {
     for (const self of IDS) {
       const others = IDS.filter((id) => id !== self).map((id) => ({
         id,
         name: `n${id}`,
-        machineVersion: this.#cuts.has(self + id) ? 0 : this.versions[id - 1]!,
+        machineVersion: this.#cuts.has(self + id) ? 0 : MACHINE_VERSION,
       }));
       this.nodes[self - 1]!.deliver({ type: 'versions', others });
     }

@@ -11,7 +11,7 @@ test.each([
   ['a node of another cluster', firstIdOf(9, BOOT)],
   ['an earlier boot', firstIdOf(1, BOOT + 1)],
   ['an earlier boot with the same low bits', firstIdOf(1, BOOT + 2 ** 20)],
-  ['an older release', 1],
+  ['a Redis', 1],
 ])('the first id of %s names no client', (_, id) => {
   const node = ManualNode.leader();
   const [stranger, operator] = [node.connect(), node.connect()];

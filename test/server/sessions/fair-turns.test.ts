@@ -1,6 +1,5 @@
 // The leader gives the clients of followers their turns at a watched key, and no member can make another wait for long.
-import { afterEach, describe, expect, test } from 'vitest';
-import { FAIR_TURNS_MACHINE_VERSION, MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { describe, expect, test } from 'vitest';
 import { decodePubSubMessage } from '../../../src/server/pubsub/messages.ts';
 import {
   decodeTurn,
@@ -20,8 +19,6 @@ import { ManualNode, type ManualSocket } from '../manual-node.ts';
 
 const OK = '+OK\r\n';
 const K = { db: 0, key: Buffer.from('k') };
-
-afterEach(() => void (ManualNode.othersVersion = MACHINE_VERSION));
 
 function tell(node: ManualNode, from: number, kind: TurnKind, key = K): void {
   node.deliver({ type: 'from-engine', from, payload: encodeTurn(kind, key) });
@@ -235,12 +232,8 @@ describe('a follower', () => {
     expect(replies()).toEqual(['', '']);
   });
 
-  test.each([
-    ['the leader may run an older release', FAIR_TURNS_MACHINE_VERSION - 1, 1],
-    ['the key is long', MACHINE_VERSION, TURN_KEY_BYTES_MAX + 1],
-  ])('hands out the turns itself if %s', (_, version, keyBytes) => {
-    ManualNode.othersVersion = version;
-    const key = 'k'.repeat(keyBytes);
+  test('hands out the turns itself if the key is long', () => {
+    const key = 'k'.repeat(TURN_KEY_BYTES_MAX + 1);
     const { node, replies } = contended(key);
     expect(replies()).toEqual([OK, '']);
     change(node, key);

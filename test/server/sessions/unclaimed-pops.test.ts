@@ -1,6 +1,5 @@
 // What becomes of elements that a blocking pop takes for a client who has left.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ManualNode, type ManualSocket, sentBy } from '../manual-node.ts';
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
@@ -10,7 +9,7 @@ const LOST = 'elements that were popped for a closed connection may be lost';
 const BOOT = ManualNode.boot;
 
 afterEach(() => {
-  Object.assign(ManualNode, { othersVersion: MACHINE_VERSION, boot: BOOT, previous: undefined });
+  Object.assign(ManualNode, { boot: BOOT, previous: undefined });
 });
 
 function commitAll(node: ManualNode): void {
@@ -56,8 +55,7 @@ describe('elements go back', () => {
     expect(listOn(node)).toBe(array('job'));
   });
 
-  test.each([MACHINE_VERSION, 10])('to their places, in a log of version %i', (version) => {
-    ManualNode.othersVersion = version;
+  test('to their places', () => {
     const node = ManualNode.leader();
     ask(node, 'SELECT 3', 'RPUSH q a b c 4', 'ZADD z -inf a 0.1 b 1e300 c inf d');
     const read = (): string => ask(node, 'SELECT 3', 'LRANGE q 0 -1', 'ZRANGE z 0 -1 WITHSCORES', 'DBSIZE');
@@ -70,7 +68,7 @@ describe('elements go back', () => {
       commitAll(node);
       expect([client.take(), client.closing, read()], pop).toEqual(['+OK\r\n', true, before]);
     }
-    expect([node.machine.version, node.threw]).toEqual([version, []]);
+    expect(node.threw).toEqual([]);
   });
 
   test('in their order, if they need several records', () => {

@@ -1,21 +1,18 @@
 // WATCH aborts if and only if a watched key has changed: from the socket through the log, on a follower whose records
-// the test delays, and at machine versions 10 and 11.
+// the test delays.
 import { describe, expect, test } from 'vitest';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
-import { MACHINE_VERSION, QUEUES_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Errors } from '../../../src/commands/errors.ts';
 import { GATHER_MS_MAX } from '../../../src/engine/forwarder.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { HELD_BYTES_MAX, HELD_MS_MAX } from '../../../src/engine/machine/watches.ts';
-import { TRIES_MAX } from '../../../src/server/sessions/watched-exec.ts';
 import { VERSION_BUCKETS } from '../../../src/store/keyspace/versions.ts';
 import { restored, sinkInto, snapshotOf } from '../../snapshots/twins.ts';
 import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
 const [RAN, NIL] = ['*1\r\n:1\r\n', '*-1\r\n'];
 const [LOST, BUSY] = [`-${Errors.watchLost}\r\n`, `-${Errors.watchBusy}\r\n`];
-const OLD_VERSION = QUEUES_MACHINE_VERSION - 1;
 
 /** Follower with a client that watches. The client's records reach the log only in `commit`. */
 class Watcher {
@@ -23,11 +20,8 @@ class Watcher {
   readonly client: ManualSocket;
   readonly #other: ManualSocket;
 
-  constructor(version = MACHINE_VERSION) {
-    ManualNode.othersVersion = version;
+  constructor() {
     this.node = ManualNode.follower();
-    ManualNode.othersVersion = MACHINE_VERSION;
-    expect(this.node.machine.version).toBe(version);
     [this.client, this.#other] = [this.node.connect(), this.node.connect()];
   }
 
@@ -165,10 +159,10 @@ const NO_CHANGES: ReadonlyArray<readonly [string, string, Action]> = [
   ["memcached's choice of a winner", 'SET k 1 EX 10', 'MEMCACHED FETCH k W R100'],
 ];
 
-describe.each([OLD_VERSION, MACHINE_VERSION])('at machine version %i', (version) => {
+describe('on a follower', () => {
   // Most tests share a node, since making one takes far longer than they do.
   let shared: Watcher | undefined;
-  const emptied = (): Watcher => (shared ??= new Watcher(version)).write('FLUSHALL');
+  const emptied = (): Watcher => (shared ??= new Watcher()).write('FLUSHALL');
   const watching = (before: string): Watcher => emptied().write(before).watch();
   const outcomes = (before: string, action: Action): string[] =>
     ['INCR n', 'EXISTS present'].map((queued) => {
@@ -185,15 +179,13 @@ describe.each([OLD_VERSION, MACHINE_VERSION])('at machine version %i', (version)
     expect(outcomes(before, action)).toEqual([RAN, RAN]);
   });
 
-  const inFlight = version === OLD_VERSION ? CHANGES : [...CHANGES, ...SWAPS];
-
-  test.each(inFlight)('%s that overtakes the record aborts it', (_, before, action) => {
+  test.each([...CHANGES, ...SWAPS])('%s that overtakes the record aborts it', (_, before, action) => {
     const watcher = watching(before).exec();
     run(watcher, action);
     expect(watcher.finish()).toBe(NIL);
   });
 
-  test.each(inFlight)('%s that overtakes the second try aborts it', (_, before, action) => {
+  test.each([...CHANGES, ...SWAPS])('%s that overtakes the second try aborts it', (_, before, action) => {
     const watcher = watching(before).exec();
     watcher.checkpoint();
     watcher.commit();
@@ -232,7 +224,7 @@ describe.each([OLD_VERSION, MACHINE_VERSION])('at machine version %i', (version)
   });
 
   test('a record is not sent again after UNCERTAIN', () => {
-    const watcher = new Watcher(version).watch().exec();
+    const watcher = new Watcher().watch().exec();
     watcher.disturb();
     watcher.node.state('follower', 0, 2);
     watcher.node.clock.pass(1100);
@@ -243,28 +235,18 @@ describe.each([OLD_VERSION, MACHINE_VERSION])('at machine version %i', (version)
   });
 
   test.each(['INCR n', 'GET n'])('a snapshot after the WATCH gives TRYAGAIN for %s', (queued) => {
-    const watcher = new Watcher(version).watch();
+    const watcher = new Watcher().watch();
     watcher.install();
     expect([watcher.exec(queued).finish(), watcher.watch().exec().finish()]).toEqual([LOST, RAN]);
   });
 
   test('a snapshot after the WATCH leaves an id free, and a known id its reply', () => {
-    const watcher = new Watcher(version).watch();
+    const watcher = new Watcher().watch();
     const once = `HOLDFAST ONCE ${watcher.node.clock.wallMs()}-a EXEC`;
     watcher.install();
     expect([watcher.exec('INCR n', once).finish(), watcher.exec('INCR n', once).finish()]).toEqual([LOST, RAN]);
     expect(watcher.watch().write('SET k 1').exec('INCR n', once).finish()).toBe(RAN);
   });
-});
-
-test('below machine version 11, ten needless aborts give TRYAGAIN and leave no new state', () => {
-  const watcher = new Watcher(OLD_VERSION).watch().exec();
-  for (let tries = 0; tries < TRIES_MAX; tries++) {
-    watcher.write('SWAPDB 1 2').disturb();
-    watcher.commit();
-    expect(watcher.node.machine.watches.save().fields).toEqual({});
-  }
-  expect([watcher.client.take(), watcher.node.forwards]).toEqual([BUSY, []]);
 });
 
 describe('a held watch', () => {

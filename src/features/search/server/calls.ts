@@ -19,7 +19,7 @@ import type { Transactions } from './transactions.ts';
 
 type OwnPart = Part<unknown> & Pick<PackedPart, 'slots'>;
 
-/** Returns the arguments by which other shards are asked. Older releases know only SEARCHPART. */
+/** Returns the arguments by which other shards are asked. */
 function requestOf(name: QuestionName, index: IndexDefinition, args: readonly string[]): string[] {
   const place = [sha1Hex(index.text), index.name];
   if (name === 'ft.info') return ['SEARCHPART', ...place, ...COUNT_ALL];

@@ -15,7 +15,7 @@ import { sorted } from './sorted.ts';
 export const COUNT_ALL = ['*', 'LIMIT', '0', '0'];
 const HIT_UNITS = 200;
 
-/** Each hit is a JSON array and its content. Shards of older releases read and write this too. */
+/** Each hit is a JSON array and its content. */
 const HITS: Packing<Hit> = {
   *pack(hits, { pace }) {
     const texts: Uint8Array[] = [];
