@@ -54,7 +54,7 @@ async function remove(node, key) {
 async function bringBack(node, key, atMs) {
   const startedMs = performance.now();
   const at = new Date(atMs).toISOString();
-  node.run(['key', 'restore', key, '--at', at, '--from', node.objects, '--to', `127.0.0.1:${node.port}`]);
+  node.run(['key', 'restore', key, '--at', at, '--store', node.objects, '--to', `127.0.0.1:${node.port}`]);
   const seconds = (performance.now() - startedMs) / 1000;
   await expectCount(node, 100, 'STRLEN', key);
   return seconds;

@@ -278,14 +278,6 @@ export const ONLY_ASKED_FOR = [
   '0',
 ];
 
-/** Leaves out restart-replay-seconds for an older build, which would refuse it. */
-function knownTo(dist, directives) {
-  const at = directives.indexOf('--restart-replay-seconds');
-  const hasIt = (file) =>
-    file.endsWith('.js') && fs.readFileSync(path.join(dist, file), 'latin1').includes('restart-replay-seconds');
-  return at < 0 || fs.readdirSync(dist, { recursive: true }).some(hasIt) ? directives : directives.toSpliced(at, 2);
-}
-
 class HoldfastServer extends LoneServer {
   #main;
   #directives;
@@ -314,7 +306,7 @@ class HoldfastServer extends LoneServer {
       '5',
       '--log-format',
       'json',
-      ...knownTo(dist, directives),
+      ...directives,
     ];
   }
 
@@ -354,7 +346,7 @@ class HoldfastServer extends LoneServer {
   }
 
   exportRdb(file) {
-    this.run(['snapshot', 'export', '--out', file, '--from', this.objects]);
+    this.run(['snapshot', 'export', '--out', file, '--store', this.objects]);
   }
 
   get snapshotterPid() {

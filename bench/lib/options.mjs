@@ -113,8 +113,7 @@ export function parseOptions(words) {
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
   };
   for (let i = 0; i < words.length; i++) {
-    // log-only is the former name of that bench.
-    const word = words[i] === 'log-only' ? 'witness' : words[i];
+    const word = words[i];
     if (word === 'all') options.benches.push(...BENCHES.filter((name) => !ALONE.includes(name)));
     else if (BENCHES.includes(word)) options.benches.push(word);
     else if (word === '--out' || word === '--dist' || word === '--base') {

@@ -174,8 +174,7 @@ const KINDS = {
     title: 'Holdfast, two nodes and a witness',
     offset: 17,
     nodes: 3,
-    // The former name of --witnesses, which an older build given by --base knows too.
-    command: holdfast(3, '--log-only', '1'),
+    command: holdfast(3, '--witnesses', '1'),
   },
   'holdfast-3x2': {
     title: 'Holdfast, two shards of three nodes',

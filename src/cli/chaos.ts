@@ -8,7 +8,7 @@ import { ChaosShards } from '../features/shards/cli/chaos.ts';
 import { LOCAL_SHARDS_MAX, shardName, shardPlan } from '../features/shards/cli/local.ts';
 import { ChaosPair } from '../features/standby/cli/chaos.ts';
 import { VERSION } from '../node/version.ts';
-import { optionName, takeFlag, takeOption } from '../platform/options.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
 import { parseObjectStoreUrl } from '../snapshots/stores/object-store-url.ts';
@@ -237,8 +237,7 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
   const ballastBytes = takeSize(args, 'ballast') ?? 0;
   const dir = takeOption(args, 'dir') ?? './chaos';
   const target = targetOf(args, faults, givenNodes);
-  const witnessOption = optionName(args, 'witnesses', 'log-only');
-  const witnesses = numberOf(witnessOption, takeOption(args, witnessOption) ?? '0', 0, witnessesMax(nodeCount));
+  const witnesses = numberOf('witnesses', takeOption(args, 'witnesses') ?? '0', 0, witnessesMax(nodeCount));
   const shape = takeShape(args, nodeCount);
   const [shards, hasStandby] = [shape.shards, shape.standbyNodes > 0];
   const linkHost = await linkHostOf(shape);

@@ -9,8 +9,6 @@ export interface Help {
 
 export interface FeatureCommand {
   readonly name: string;
-  /** Name in earlier releases. It works like `name`, and no help shows it. */
-  readonly formerName?: string;
   /** `after`: the core's command that precedes this one in the overview. Absent: only a node starts the command. */
   readonly help?: Help & { readonly after: string };
   /** Imports the command's code only now, so that other commands don't pay for it. */

@@ -2,7 +2,7 @@
 // name all its subcommands and options, since typos.ts takes its suggestions from there.
 import { OperationalError } from '../base/errors.ts';
 import { nearestName } from '../base/nearest-name.ts';
-import { featureCommandNamed, featureCommands } from '../features/all-cli.ts';
+import { featureCommands } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
 import { type Help, TARGET } from './command.ts';
 
@@ -443,10 +443,7 @@ export function unknownCommand(given: string): OperationalError {
   return new OperationalError('CONFIG', `command line: unknown command '${given}'${advice}`);
 }
 
-export const helpNamed = (given: string): Help | undefined => COMMANDS.get(featureCommandNamed(given)?.name ?? given);
-
-export function helpOf(given: string): string | undefined {
-  const name = featureCommandNamed(given)?.name ?? given;
+export function helpOf(name: string): string | undefined {
   const help = COMMANDS.get(name);
   if (help === undefined) return undefined;
   const { usage, summary, text } = help;

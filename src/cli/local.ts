@@ -12,7 +12,7 @@ import {
 } from '../features/shards/cli/local.ts';
 import { UNARCHIVED_EXIT_CODE } from '../node/snapshotter/unarchived.ts';
 import { writeToStderr, writeToStdout } from '../platform/log-output.ts';
-import { optionName, takeFlag, takeOption } from '../platform/options.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
 import { localTlsIn, makeLocalTls, type LocalTls } from './embedded/local-tls.ts';
 import {
@@ -58,8 +58,7 @@ interface LocalPlan {
 export async function planLocal(argv: readonly string[]): Promise<LocalPlan> {
   const args = [...argv];
   const nodes = wholeNumber(takeOption(args, 'nodes'), 3, 'nodes', 1, 7);
-  const witnessOption = optionName(args, 'witnesses', 'log-only');
-  const witnesses = wholeNumber(takeOption(args, witnessOption), 0, witnessOption, 0, witnessesMax(nodes));
+  const witnesses = wholeNumber(takeOption(args, 'witnesses'), 0, 'witnesses', 0, witnessesMax(nodes));
   const shards = wholeNumber(takeOption(args, 'shards'), 0, 'shards', 1, LOCAL_SHARDS_MAX);
   const all = nodes * Math.max(shards, 1);
   const wanted = wholeNumber(takeOption(args, 'port'), 6379, 'port', 0, 65_535 - PEER_PORT_OFFSET - all);

@@ -5,7 +5,7 @@ import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
-import { optionName, takeOption } from '../platform/options.ts';
+import { takeOption } from '../platform/options.ts';
 import { restoreLines, warningsTo } from '../platform/terminal.ts';
 import { END, OutOfReach } from '../snapshots/restore/restore.ts';
 import { AuditedWriters } from './audited-writers.ts';
@@ -23,7 +23,7 @@ export async function logCommand(args: readonly string[]): Promise<void> {
   if (verb !== 'query' && verb !== 'deletions')
     throw wrong(`log ${verb ?? ''} is not a command; use log query or log deletions`);
   const from = takeMoment(rest, 'from');
-  const to = takeMoment(rest, optionName(rest, 'at', 'to'));
+  const to = takeMoment(rest, 'at');
   if (verb === 'deletions') return deletions(rest, from, to);
   const key = takeOption(rest, 'key');
   const made = takeOption(rest, 'in');

@@ -8,7 +8,7 @@ import type { Machine } from '../engine/machine/machine.ts';
 import { membersIn } from '../node/cluster-layout.ts';
 import { chooseStore, type StoreChoice } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
-import { momentOf, takeFlag, takeOption } from '../platform/options.ts';
+import { takeFlag, takeOption } from '../platform/options.ts';
 import { type ProgressLine, restoreLines, sizeText, timeText, warningsTo } from '../platform/terminal.ts';
 import { keysOf } from '../snapshots/format/machine-facts.ts';
 import type { RestoredMember } from '../snapshots/format/restore-files.ts';
@@ -166,7 +166,8 @@ async function ofNode(
 
 /** `isAll`: everything is restored if no moment is given. */
 export function takeOrder(args: string[], isAll: boolean): Order {
-  const target = takeTarget(args);
+  const at = takeOption(args, 'at');
+  const target = at === undefined ? undefined : parseMoment('at', at, Date.now());
   const dryRun = takeFlag(args, 'dry-run');
   const dir = takeOption(args, 'dir');
   const nodes = nodesOf(takeOption(args, 'nodes'));
@@ -195,26 +196,6 @@ function nodesOf(text: string | undefined): Order['nodes'] {
         `n1,n3,n4, not '${text}'`,
     );
   return isNumber ? Number(text) : names;
-}
-
-/** Takes --at, or one of its former names, which each accept only one kind of moment. */
-function takeTarget(args: string[]): Moment | undefined {
-  const given = ['at', 'to-time', 'to-index'].map((name) => takeOption(args, name));
-  if (given.filter((text) => text !== undefined).length > 1)
-    throw wrong('--to-time and --to-index are former names of --at; give only one');
-  const [at, toTime, toIndex] = given;
-  if (at !== undefined) return parseMoment('at', at, Date.now());
-  if (toIndex !== undefined) {
-    const index = Number(toIndex);
-    if (!/^\d+$/.test(toIndex) || index < 1 || !Number.isSafeInteger(index))
-      throw wrong(`--to-index must be a log index, not '${toIndex}'`);
-    return { kind: 'index', index };
-  }
-  if (toTime === undefined) return undefined;
-  const timeMs = momentOf(toTime);
-  if (timeMs === undefined)
-    throw wrong(`--to-time must be a time with its zone, such as 2026-01-31T12:00:00Z, not '${toTime}'`);
-  return { kind: 'time', timeMs };
 }
 
 function planText({ snapshot, segments, reachesTo }: RestorePlan): string {

@@ -11,10 +11,8 @@ import { nearestDirective } from '../server/config/config-file.ts';
 import { directiveNamed } from '../server/config/directives.ts';
 import { fateOf } from '../server/config/redis-directives.ts';
 import type { Help } from './command.ts';
-import { COMMANDS, helpNamed } from './help.ts';
+import { COMMANDS } from './help.ts';
 
-/** Former names of options, which still work although no help shows them. */
-const FORMER_OPTIONS = ['log-only', 'to-time', 'to-index'];
 /** Stands for any directive in a help text. */
 const ANY_DIRECTIVE = 'directive';
 
@@ -40,8 +38,7 @@ function isDirective(name: string): boolean {
   return directiveNamed(name) !== undefined || fateOf(name, []).kind !== 'unknown';
 }
 
-const isOption = (name: string): boolean =>
-  FORMER_OPTIONS.includes(name) || [...COMMANDS.values()].some((help) => optionsOf(help).includes(name));
+const isOption = (name: string): boolean => [...COMMANDS.values()].some((help) => optionsOf(help).includes(name));
 
 function optionTypos(help: Help, arg: string): string[] {
   const name = optionArgOf(arg)?.name;
@@ -56,7 +53,7 @@ function optionTypos(help: Help, arg: string): string[] {
 
 /** Throws with a line for each typo. */
 export function demandNoTypos(command: string, args: readonly string[]): void {
-  const help = helpNamed(command);
+  const help = COMMANDS.get(command);
   if (help === undefined) return;
   const typos = [...subcommandTypos(command, help, args[0]), ...args.flatMap((arg) => optionTypos(help, arg))];
   if (typos.length > 0) throw new OperationalError('CONFIG', typos.map((typo) => `command line: ${typo}`).join('\n'));

@@ -9,4 +9,4 @@ import { standbyCli } from './standby/cli/entry.ts';
 export const featureCommands: readonly FeatureCommand[] = [...standbyCli, ...changesCli, ...shardsCli];
 
 export const featureCommandNamed = (given: string): FeatureCommand | undefined =>
-  featureCommands.find(({ name, formerName }) => given === name || given === formerName);
+  featureCommands.find(({ name }) => given === name);

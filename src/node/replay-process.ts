@@ -133,7 +133,7 @@ export type Answerer<Request, Answer, Progress = never> = (
 ) => void;
 
 /** Makes this process answer the node that has started it. Without one, `usage` is the error. */
-export async function answerNode<Request extends object, Answer extends object, Progress extends object = never>(
+export async function answerNode<Request, Answer, Progress = never>(
   usage: string,
   prepare: () => Answerer<Request, Answer, Progress> | Promise<Answerer<Request, Answer, Progress>>,
 ): Promise<void> {

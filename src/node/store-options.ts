@@ -7,7 +7,7 @@ import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { DataDirMember } from '../log/disk/identity-file.ts';
 import { readEncryptionKeys } from '../platform/encryption-keys.ts';
-import { hasOption, optionName, takeOption } from '../platform/options.ts';
+import { hasOption, takeOption } from '../platform/options.ts';
 import { hasOwnStore, type LoadedConfig } from '../server/config/config-file.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
 import type { RestoredMember } from '../snapshots/format/restore-files.ts';
@@ -107,8 +107,7 @@ export interface NamedStore extends ClusterWish, Pick<StoreChoice, 'store' | 'ur
 
 /** Takes the options for a store out of the arguments. Without --store, the rest names a configuration. */
 export async function openNamedStore(args: string[]): Promise<NamedStore> {
-  const option = optionName(args, 'store', 'from');
-  const given = takeOption(args, option);
+  const given = takeOption(args, 'store');
   const givenKeyFile = takeOption(args, 'key-file');
   const opened = async (url: string, keyFile: string): Promise<Omit<NamedStore, keyof ClusterWish>> => ({
     store: await openStore(url, keyFile),
@@ -119,8 +118,8 @@ export async function openNamedStore(args: string[]): Promise<NamedStore> {
   if (given !== undefined) {
     const label = { name: takeOption(args, 'cluster-name') ?? '', shard: takeOption(args, 'shard') ?? '' };
     if (args.length > 0)
-      throw new OperationalError('CONFIG', `command line: '${args.join(' ')}' cannot be used with --${option}`);
-    checkCommandStore(given, `command line: --${option}`);
+      throw new OperationalError('CONFIG', `command line: '${args.join(' ')}' cannot be used with --store`);
+    checkCommandStore(given, 'command line: --store');
     return { ...(await opened(given, givenKeyFile ?? '')), label, isRequired: isNamed(label) };
   }
   const [first, ...rest] = args;

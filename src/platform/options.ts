@@ -32,17 +32,6 @@ export function takeOption(args: string[], name: string): string | undefined {
   return value;
 }
 
-/** Returns the name by which the arguments give an option that earlier releases called `formerName`. */
-export function optionName(args: readonly string[], name: string, formerName: string): string {
-  if (!hasOption(args, formerName)) return name;
-  if (hasOption(args, name))
-    throw new OperationalError(
-      'CONFIG',
-      `command line: --${formerName} is the former name of --${name}; give only one`,
-    );
-  return formerName;
-}
-
 /** Takes `--wait-seconds N` out of the arguments, and returns milliseconds. */
 export function takeWaitMs(args: string[], defaultSeconds: number): number {
   const seconds = takeOption(args, 'wait-seconds') ?? String(defaultSeconds);

@@ -44,11 +44,6 @@ test("features' commands stand among the others in the overview", () => {
   for (const { name, help } of featureCommands) expect(listed.includes(name), name).toBe(help !== undefined);
 });
 
-test('the former name of a command leads to its page, and is not listed', () => {
-  expect(helpOf('follow')).toMatch(/usage: holdfast standby /);
-  expect(overview()).not.toContain('holdfast follow');
-});
-
 test.each([
   [[], ''],
   [['--help'], ''],

@@ -10,12 +10,12 @@ const orderOf = (line: string): ReturnType<typeof keyOrderOf> => keyOrderOf(line
 
 describe('the command line', () => {
   test('has times ago, escapes and new names', async () => {
-    const order = await orderOf('restore --match a\\xff\\n* --escaped --at -90m --as old:*:x --from dir --to 6379');
+    const order = await orderOf('restore --match a\\xff\\n* --escaped --at -90m --as old:*:x --store dir --to 6379');
     expect(order).toMatchObject({
       key: Buffer.from('a\xff\n*', 'latin1'),
       at: { kind: 'time', timeMs: NOW_MS - 90 * 60_000 },
       node: { port: 6379 },
-      store: ['--from', 'dir'],
+      store: ['--store', 'dir'],
     });
     expect(String(order.rename(Buffer.from('k')))).toBe('old:k:x');
   });
@@ -25,16 +25,16 @@ describe('the command line', () => {
   });
 
   test.each([
-    ['show --at 1 --from d', 'needs a key'],
-    ['show k --from d', '--at must be'],
-    ['show k --at 2026-01-31T11:00:00 --from d', 'with its zone'],
-    ['show k --at 2026-01-31T13:00:00Z --from d', 'is in the future'],
+    ['show --at 1 --store d', 'needs a key'],
+    ['show k --store d', '--at must be'],
+    ['show k --at 2026-01-31T11:00:00 --store d', 'with its zone'],
+    ['show k --at 2026-01-31T13:00:00Z --store d', 'is in the future'],
     ['show k --at 1', 'needs --store URL'],
-    ['show k --at 1 --from d --replace', "does not accept '--replace'"],
-    ['show k --at 1 --from d --ignore-checkpoints holdfast.conf', '--ignore-checkpoints must be yes or no'],
-    ['restore k --at 1 --from d', 'needs --to'],
-    ['restore k --at 1 --from d --to 1 --ttl -1', '--ttl must be a whole number'],
-    ['restore --match k* --as one --at 1 --from d --to 1', '--as needs one *'],
+    ['show k --at 1 --store d --replace', "does not accept '--replace'"],
+    ['show k --at 1 --store d --ignore-checkpoints holdfast.conf', '--ignore-checkpoints must be yes or no'],
+    ['restore k --at 1 --store d', 'needs --to'],
+    ['restore k --at 1 --store d --to 1 --ttl -1', '--ttl must be a whole number'],
+    ['restore --match k* --as one --at 1 --store d --to 1', '--as needs one *'],
   ])('%s is refused', async (line, text) => {
     await expect(orderOf(line)).rejects.toThrow(text);
   });

@@ -113,7 +113,7 @@ describe('log query --key', () => {
     const entries = async (...bounds: readonly string[]): Promise<string[]> =>
       reported(await run(...store, '--key', 'k', ...bounds)).map((line) => line.split(' ')[0]!);
     expect(await entries('--from', time(5), '--at', time(7))).toEqual(['5', '6', '7']);
-    expect(await entries('--from', '6', '--to', '8')).toEqual(['6', '7', '8']);
+    expect(await entries('--from', '6', '--at', '8')).toEqual(['6', '7', '8']);
     expect(await entries('--from', '0', '--at', '5')).toEqual(['4', '5']);
     expect(await entries('--from', new Date(log.timeMs + 1).toISOString())).toEqual([]);
   });

@@ -34,7 +34,7 @@ async function world(begins?: Parameters<typeof archived>[2]): Promise<World> {
   return {
     ...(await archived(freshSeed(), await openDirectoryStore(objects), begins)),
     dir,
-    from: ['--from', objects],
+    from: ['--store', objects],
   };
 }
 
@@ -82,7 +82,7 @@ describe('holdfast restore', () => {
     const { dir, from, log } = await world();
     const index = log.published[1]!.index + 5;
     const to = path.join(dir, 'new');
-    const output = await run(...from, '--to-index', String(index), '--dir', to, '--nodes', '2');
+    const output = await run(...from, '--at', String(index), '--dir', to, '--nodes', '2');
     expect(output).toContain(`restored to entry ${index}`);
     expect(output).toContain(`digest ${log.digests[index]}`);
     for (const name of ['n1', 'n2']) {
@@ -99,30 +99,27 @@ describe('holdfast restore', () => {
     expect(
       init(undefined, ['--dir', path.join(to, 'n1'), '--node-id', 'n1', '--peers', 'n1=a:1,n2=b:2'], false).clusterId,
     ).not.toBe('c');
-    expect(await refusal(...from, '--to-index', String(index), '--dir', to)).toContain('exists and is not empty');
+    expect(await refusal(...from, '--at', String(index), '--dir', to)).toContain('exists and is not empty');
   });
 
-  test('--at and --store do what their former names do', async () => {
+  test('--at takes an entry, a time, or a time ago', async () => {
     const { from, log } = await world();
     const index = log.published[1]!.index + 5;
-    const time = new Date(log.timeAt(index)).toISOString();
-    const store = ['--store', from[1]!, '--dry-run'];
-    expect(await run(...store, '--at', String(index))).toBe(await run(...from, '--dry-run', '--to-index', `${index}`));
-    expect(await run(...store, '--at', time)).toBe(await run(...from, '--dry-run', '--to-time', time));
-    expect(await run(...store, '--at', '-0s')).toContain(`to ${log.lastIndex}, `);
-    expect(await refusal(...store, '--at', 'noon')).toMatch(/--at must be a time .* not 'noon'/);
-    expect(await refusal(...store, '--at', '5', '--to-index', '5')).toContain('give only one');
-    expect(await refusal(...store, ...from, '--at', '5')).toContain('--from is the former name of --store');
+    const plan = (at: string): Promise<string> => run(...from, '--dry-run', '--at', at);
+    expect(await plan(String(index))).toContain(`snapshot at entry ${log.published[1]!.index} `);
+    expect(await plan(new Date(log.timeAt(index)).toISOString())).toContain(`at entry ${log.published[1]!.index} `);
+    expect(await plan('-0s')).toContain(`to ${log.lastIndex}, `);
+    expect(await refusal(...from, '--at', 'noon')).toMatch(/--at must be a time .* not 'noon'/);
   });
 
   test('an end in the middle leaves nothing that a node begins from', async () => {
     const { dir, from, log } = await world();
     const to = path.join(dir, 'new');
-    await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '3');
+    await run(...from, '--at', String(log.lastIndex), '--dir', to, '--nodes', '3');
     const [first, second] = [path.join(to, 'n1'), path.join(to, 'n2')];
     fs.rmSync(path.join(second, RestoreFile.meta));
     expect(refusedInit(second)).toMatch(/restore has no restore.json: .*did not finish.*would start empty/);
-    expect(await refusal(...from, '--to-index', String(log.lastIndex), '--dir', to)).toContain(
+    expect(await refusal(...from, '--at', String(log.lastIndex), '--dir', to)).toContain(
       'holds a restore that did not finish: remove it',
     );
     fs.rmSync(path.join(first, RestoreFile.meta));
@@ -140,7 +137,7 @@ describe('holdfast restore', () => {
     };
     const fsync = vi.spyOn(fs, 'fsyncSync').mockImplementation(check);
     onTestFinished(() => fsync.mockRestore());
-    await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '3');
+    await run(...from, '--at', String(log.lastIndex), '--dir', to, '--nodes', '3');
     const steps = seen.filter((step, i) => step !== seen[i - 1]);
     expect(steps[0]).toBe('n1 |  | ');
     expect(steps.filter((step) => step.includes('| n1')).every((step) => step.startsWith('n1,n2,n3 |'))).toBe(true);
@@ -167,7 +164,7 @@ describe('holdfast restore', () => {
       original(...args);
     });
     onTestFinished(() => watched.mockRestore());
-    await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '3');
+    await run(...from, '--at', String(log.lastIndex), '--dir', to, '--nodes', '3');
     // Of the first when the second is written, and of both with the third.
     expect(seen).toBe(3);
   });
@@ -179,13 +176,13 @@ describe('holdfast restore', () => {
       throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
     });
     onTestFinished(() => copy.mockRestore());
-    expect(await refusal(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '2')).toMatch(
+    expect(await refusal(...from, '--at', String(log.lastIndex), '--dir', to, '--nodes', '2')).toMatch(
       /new cannot be written: ENOSPC.*each of the 2 nodes needs space/,
     );
     copy.mockRestore();
     expect(fs.readdirSync(to)).toEqual([]);
     fs.mkdirSync(path.join(to, 'lost+found'));
-    expect(await run(...from, '--to-index', String(log.lastIndex), '--dir', to, '--nodes', '2')).toContain('created ');
+    expect(await run(...from, '--at', String(log.lastIndex), '--dir', to, '--nodes', '2')).toContain('created ');
   });
 
   test('moments that are none, and dry runs', async () => {
@@ -198,12 +195,10 @@ describe('holdfast restore', () => {
       'yesterday',
       '2026-01-31T25:00:00Z',
     ]) {
-      expect(await refusal(...from, '--to-time', time, '--dir', to), time).toContain(
-        '--to-time must be a time with its zone',
-      );
+      expect(await refusal(...from, '--at', time, '--dir', to), time).toContain('--at must be a time with its zone');
     }
     expect(await refusal(...from, '--dir', to)).toContain('restore needs --at');
-    expect(await run(...from, '--to-time', new Date(log.timeMs).toISOString(), '--dry-run')).toContain(
+    expect(await run(...from, '--at', new Date(log.timeMs).toISOString(), '--dry-run')).toContain(
       'dry run: nothing was written',
     );
     expect(fs.existsSync(to)).toBe(false);
@@ -222,7 +217,7 @@ describe('the members of a restored cluster', () => {
       });
       const to = path.join(dir, 'new');
       const index = log.published[0]!.index + 1;
-      expect(await run(...from, '--to-index', String(index), '--dir', to, '--nodes', '3')).toContain(
+      expect(await run(...from, '--at', String(index), '--dir', to, '--nodes', '3')).toContain(
         'its members are n1=n1:1, n3=n3:1, n4=n4:1',
       );
       expect(fs.readdirSync(to)).toEqual(['n1', 'n3', 'n4']);
@@ -268,7 +263,7 @@ describe('the members of a restored cluster', () => {
   test('may have other names, and are then the same on every node too', async () => {
     const { dir, from, log } = await world((_, model) => model.configure('n1', 'n3', 'n4'));
     const restoreTo = async (to: string, nodes: string): Promise<string> =>
-      run(...from, '--to-index', String(log.lastIndex), '--dir', path.join(dir, to), '--nodes', nodes);
+      run(...from, '--at', String(log.lastIndex), '--dir', path.join(dir, to), '--nodes', nodes);
     await restoreTo('named', 'east,west');
     expect(fs.readdirSync(path.join(dir, 'named'))).toEqual(['east', 'west']);
     expect(() => initIn(path.join(dir, 'named/east'), 'east')).toThrow(
@@ -280,7 +275,7 @@ describe('the members of a restored cluster', () => {
     await restoreTo('one', '1');
     expect(initIn(path.join(dir, 'one/n1'), 'other').members).toHaveLength(1);
     for (const nodes of ['0', '8', '1.5', 'a,a', 'a,', 'a b'])
-      expect(await refusal(...from, '--to-index', '9', '--dir', path.join(dir, 'x'), '--nodes', nodes)).toContain(
+      expect(await refusal(...from, '--at', '9', '--dir', path.join(dir, 'x'), '--nodes', nodes)).toContain(
         `not '${nodes}'`,
       );
   });
@@ -288,7 +283,7 @@ describe('the members of a restored cluster', () => {
   test('are those of the configuration or its data directory, if nobody ever came or went', async () => {
     const { dir, log, from } = await world();
     const to = path.join(dir, 'new');
-    const args = ['--object-store', from[1]!, '--to-index', String(log.lastIndex)];
+    const args = ['--object-store', from[1]!, '--at', String(log.lastIndex)];
     await run(...args, '--dir', to, '--node-id', 'a', '--peers', 'a=h:1,b=i:2');
     expect(fs.readdirSync(to)).toEqual(['a', 'b']);
   });

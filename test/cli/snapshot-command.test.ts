@@ -68,7 +68,7 @@ function removeOnRead(
 test('verify fails where a snapshot, a segment or the chain does not hold, and goes on to the others', async () => {
   const { dir, store } = await world();
   const { snapshots, segments } = await readCatalog(store, 'c');
-  expect(await run('verify', '--all', '--from', dir)).toMatchObject({
+  expect(await run('verify', '--all', '--store', dir)).toMatchObject({
     failure: '',
     output: expect.stringMatching(/as written[\s\S]*are intact/) as string,
   });
@@ -78,18 +78,18 @@ test('verify fails where a snapshot, a segment or the chain does not hold, and g
   flipBit(path.join(dir, data), 150, 1);
   flipBit(path.join(dir, behind[0]!.key), 150, 1);
   flipBit(path.join(dir, `${second!.folder}manifest.json`), 60, 1);
-  const { output, failure } = await run('verify', '--all', '--from', dir);
+  const { output, failure } = await run('verify', '--all', '--store', dir);
   expect(failure).toMatch(/^3 of the above do not verify: check .*snapshot create/);
   expect(output).toContain(`${first!.folder}: verification failed: `);
   expect(output).toContain(`${second!.folder}: `);
   expect(output).toContain(`${behind[0]!.key}: verification failed: ${behind[0]!.key}, byte `);
   expect(output).toContain(`${snapshots[2]!.folder}: loaded`);
   fs.rmSync(path.join(dir, behind[1]!.key));
-  expect((await run('verify', '--all', '--from', dir)).output).toContain(
+  expect((await run('verify', '--all', '--store', dir)).output).toContain(
     `archive: entries are missing after ${behind[0]!.lastIndex}`,
   );
   // The newest alone, which holds, with what is behind it.
-  expect((await run('verify', '--index', String(snapshots[2]!.index), '--from', dir)).output).toContain('are intact');
+  expect((await run('verify', '--index', String(snapshots[2]!.index), '--store', dir)).output).toContain('are intact');
 });
 
 test('verify --all frees each copy of the data, also after a damaged segment', async () => {
@@ -97,7 +97,7 @@ test('verify --all frees each copy of the data, also after a damaged segment', a
   const { snapshots, segments } = await readCatalog(store, 'c');
   flipBit(path.join(dir, segments.find(({ firstIndex }) => firstIndex > snapshots[0]!.index)!.key), 150, 1);
   const holding = watchMachines();
-  await run('verify', '--all', '--from', dir);
+  await run('verify', '--all', '--store', dir);
   expect(holding()).toEqual([false, false, false, true]);
 });
 
@@ -106,7 +106,7 @@ test('verify finds a segment that is whole and belongs to another log, as a rest
   const { snapshots, segments } = await readCatalog(store, 'c');
   const { key, firstIndex, lastIndex } = segments.find((segment) => segment.firstIndex > snapshots[0]!.index)!;
   await store.put(key, foreignSegment(firstIndex, lastIndex));
-  const { output, failure } = await run('verify', '--all', '--from', dir);
+  const { output, failure } = await run('verify', '--all', '--store', dir);
   expect(failure).toMatch(/^1 of the above does not verify/);
   expect(output).toContain(`${key}: verification failed: ${key}: entry ${firstIndex} has term `);
   const restoring = new Restore(store, 'c', DEFINITION, silentLogger, String).run(
@@ -125,7 +125,7 @@ test.each(['sound', 'missing', 'of another log'])(
     const { key, firstIndex, lastIndex } = segments.find((segment) => segment.firstIndex > index)!;
     if (state === 'of another log') await store.put(key, foreignSegment(firstIndex, lastIndex));
     removeOnRead({ dir, store }, `${snapshots[0]!.folder}state`, state === 'missing' ? [folder, key] : [folder]);
-    const { output, failure } = await run('verify', '--all', '--from', dir);
+    const { output, failure } = await run('verify', '--all', '--store', dir);
     expect(output).toContain(`${folder}: deleted meanwhile`);
     expect(failure).toMatch(state === 'sound' ? /^$/ : /^1 of the above/);
   },
@@ -144,20 +144,20 @@ test.each([
     trigger,
     snapshots.slice(kept).map(({ folder }) => folder),
   );
-  expect((await run('verify', '--all', '--from', dir)).failure).toMatch(failure);
+  expect((await run('verify', '--all', '--store', dir)).failure).toMatch(failure);
 });
 
 test('export gives no name to what does not hold, and says where it cannot write', async () => {
   const { dir, store } = await world();
   const out = path.join(tempDir(), 'dump.rdb');
-  expect((await run('export', '--from', dir, '--out', out)).output).toContain('dump.rdb: snapshot at index');
+  expect((await run('export', '--store', dir, '--out', out)).output).toContain('dump.rdb: snapshot at index');
   expect(fs.readFileSync(out).subarray(0, 5).toString()).toBe('REDIS');
-  expect((await run('export', '--from', dir, '--out', path.join(out, 'below'))).failure).toMatch(
+  expect((await run('export', '--store', dir, '--out', path.join(out, 'below'))).failure).toMatch(
     /below cannot be written: ENOTDIR/,
   );
   const { snapshots } = await readCatalog(store, 'c');
   flipBit(path.join(dir, snapshots.at(-1)!.manifest!.parts[0]!.key), 150, 1);
   const again = `${out}.2`;
-  expect((await run('export', '--from', dir, '--out', again)).failure).toContain('has SHA-256');
+  expect((await run('export', '--store', dir, '--out', again)).failure).toContain('has SHA-256');
   expect(fs.readdirSync(path.dirname(out))).toEqual(['dump.rdb']);
 });

@@ -6,7 +6,7 @@ import { helpOf, overview, unknownCommand } from '../../src/cli/help.ts';
 import { keyOrderOf } from '../../src/cli/key/key-order.ts';
 import { demandNoTypos } from '../../src/cli/typos.ts';
 import { filesWithoutEnvironment } from '../../src/node/config-files.ts';
-import { hasOption, optionName, takeFlag, takeOption } from '../../src/platform/options.ts';
+import { hasOption, takeFlag, takeOption } from '../../src/platform/options.ts';
 import { readConfig } from '../../src/server/config/config-file.ts';
 
 const SRC = path.join(import.meta.dirname, '../../src');
@@ -38,11 +38,6 @@ test.each([
 
 test('an option without a value refuses one, so that --force=no forces nothing', () => {
   expect(() => takeFlag(['--force=no'], 'force')).toThrow('command line: --force takes no value');
-});
-
-test('the former name of an option takes = too', () => {
-  expect(optionName(['--log-only=1'], 'witnesses', 'log-only')).toBe('log-only');
-  expect(() => optionName(['--log-only=1', '--witnesses=1'], 'witnesses', 'log-only')).toThrow('give only one');
 });
 
 test('a directive takes its first argument after =', () => {
@@ -92,7 +87,7 @@ test.each([
   ['local --maxmemroy 1gb', '--maxmemory'],
   ['members --too h:1', '--to'],
   ['members --to h:1 --pasword=hunter2', '--password'],
-  ['follow h:1 --flsuh', '--flush'],
+  ['standby h:1 --flsuh', '--flush'],
   ['restore --dryrun', '--dry-run'],
   ['doctor --JSON', '--json'],
 ])('holdfast %s gets the suggestion %s', (line, meant) => {
@@ -101,7 +96,6 @@ test.each([
 
 test.each([
   'serve --PORT 1 --rdbcompression yes --failpoint x --Include f --user u on --requirepass --',
-  'local --log-only 1',
   'log query --to 5',
   'shards restore f --dry-run',
   'shards --to h:1',
@@ -121,11 +115,8 @@ test.each(COMMANDS)('holdfast %s suggests each option of its help', (command) =>
 
 test('no option that the code reads counts as a typo', () => {
   const taken = SOURCES.flatMap(({ code }) =>
-    Array.from(
-      code.matchAll(/\b(?:take(?:Option|Flag|Size|Count|Rate|Moment)|optionName)\(\w+, (?:'[a-z-]+', )?'([a-z-]+)'\)/g),
-      ([, name]) => name,
-    ),
+    Array.from(code.matchAll(/\btake(?:Option|Flag|Size|Count|Rate|Moment)\(\w+, '([a-z-]+)'\)/g), ([, name]) => name),
   );
-  expect(taken).toEqual(expect.arrayContaining(['nodes', 'log-only', 'json']));
+  expect(taken).toEqual(expect.arrayContaining(['nodes', 'witnesses', 'json']));
   for (const command of COMMANDS) expect(() => check(`${command} --${taken.join(' --')}`)).not.toThrow();
 });

@@ -41,15 +41,12 @@ const RETIRED: Readonly<Record<string, RegExp>> = {
   alert: /\balarm/gi,
 };
 
-const FORMER_NAME = /\bholdfast follow\b|--log-only\b|\bfollow-(?:user|password|backlog-bytes)\b/g;
-
 /** Each rule returns what a page must not have. */
 const RULES: Readonly<Record<string, (text: string, file: string) => string[]>> = {
   'retired words': (text) =>
     Object.entries(RETIRED).flatMap(([word, pattern]) =>
       matchesOf(sentences(text), pattern).map((match) => `${match} (say: ${word})`),
     ),
-  'former names, outside their table': (text) => matchesOf(withoutSection(text, 'Former names'), FORMER_NAME),
   'source paths': (text) => matchesOf(text, /\b(?:src|test|scripts)\/[\w./-]*|\b[\w-]+\.ts\b/g),
   // Errors during an upgrade name the machine version, so that section and the glossary explain it.
   'machine versions, outside the section on upgrades': (text, file) =>
@@ -85,16 +82,6 @@ describe('the pages for users', () => {
     expect(sentences(page('docs/standby.md'))).not.toMatch(/follower/i);
   });
 
-  test('list each former name once', () => {
-    expect(matchesOf(page('docs/compatibility.md'), FORMER_NAME)).toEqual([
-      'holdfast follow',
-      '--log-only',
-      'follow-user',
-      'follow-password',
-      'follow-backlog-bytes',
-    ]);
-  });
-
   test('have shell snippets that parse', () => {
     for (const { file, text } of usersPages) {
       const { status, stderr } = spawnSync('sh', ['-n'], { input: fences(text, 'sh').join('\n'), encoding: 'utf8' });
@@ -106,7 +93,6 @@ describe('the pages for users', () => {
 test.each([
   ['A cluster that follows another', 'retired words'],
   ['A [member with the log only](witness.md)', 'retired words'],
-  ['```sh\nholdfast follow east:6379\n```', 'former names, outside their table'],
   ['See `src/base/limits.ts`.', 'source paths'],
   ['## Upgrade\n\nIt needs machine version 7.', 'machine versions, outside the section on upgrades'],
   ['Jedis, not run here', 'test reports'],

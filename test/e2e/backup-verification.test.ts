@@ -1,4 +1,4 @@
-// A verification's result reaches INFO and the metrics through an encrypted store, and disturbs no older release.
+// A verification's result reaches INFO and the metrics through an encrypted store.
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -7,7 +7,6 @@ import { filesBelow } from '../../src/platform/changing-files.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Cluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { olderBuild, VERSION_10_COMMIT } from './lib/older-build.ts';
 import { freePort } from './lib/ports.ts';
 import { until } from './lib/until.ts';
 
@@ -19,8 +18,8 @@ interface Setup {
   readonly http: number;
 }
 
-/** Starts a node of this build or another, and has it make a snapshot. */
-async function nodeWithBackup(main?: string): Promise<Setup> {
+/** Starts a node, and has it make a snapshot. */
+async function nodeWithBackup(): Promise<Setup> {
   const dir = tempDir();
   onTestFinished(() => removeWhole(dir));
   const [store, keys, http] = [path.join(dir, 'objects'), path.join(dir, 'keys'), await freePort()];
@@ -35,7 +34,6 @@ async function nodeWithBackup(main?: string): Promise<Setup> {
   });
   onTestFinished(() => cluster.dispose());
   const node = cluster.node(0);
-  node.main = main;
   await cluster.initAndStart();
   await node.ask('SET', 'a', 1);
   await node.save();
@@ -100,27 +98,3 @@ test('neither a plain run nor one with other keys replaces a failure of --all', 
   );
   expect(await succeeds(['snapshot', 'list', ...job])).toContain('last verification: good');
 });
-
-test(
-  'the release before runs on a store with a result, lists it and restores from it',
-  { tags: ['long'] },
-  async (context) => {
-    const main = olderBuild(VERSION_10_COMMIT);
-    if (main === undefined) return context.skip(`the git history lacks ${VERSION_10_COMMIT}`);
-    const { node, dir, job } = await nodeWithBackup(main);
-    expect(await succeeds(['snapshot', 'verify', ...job])).toContain('the result is recorded');
-    await node.kill9();
-    node.start();
-    await node.waitReady();
-    await node.ask('SET', 'b', 2);
-    await node.save();
-    const from = ['--from', ...job.slice(1, 4)];
-    expect(await succeeds(['snapshot', 'list', ...from], main)).toMatch(
-      /every entry from \d+ to \d+ can be restored\n$/,
-    );
-    await succeeds(['snapshot', 'verify', '--all', ...from], main);
-    const restored = ['--to-time', new Date().toISOString(), '--dir', path.join(dir, 'restored')];
-    expect(await succeeds(['restore', ...from, ...restored], main)).toContain(' 2 keys,');
-    expect(await succeeds(['snapshot', 'list', ...job])).toContain('last verification: good');
-  },
-);

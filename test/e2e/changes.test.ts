@@ -92,9 +92,9 @@ test('older changes come from a snapshot, the archive and the live log, as recor
   const index = Number.parseInt(middle) - 1;
   const restore = await runHoldfast([
     'restore',
-    '--from',
+    '--store',
     store,
-    '--to-index',
+    '--at',
     String(index),
     '--dir',
     made,

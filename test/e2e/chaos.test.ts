@@ -133,7 +133,7 @@ test.each([
   [['--standby-nodes', '1'], '--standby-nodes needs --standby'],
   [['--workloads', 'work'], "'work' is unknown"],
   [['--witnesses', '2'], "--witnesses must be a whole number from 0 to 1, not '2'"],
-  [['--log-only', '2'], "--log-only must be a whole number from 0 to 1, not '2'"],
+  [['--witnesses', '2'], "--witnesses must be a whole number from 0 to 1, not '2'"],
   [['--nodes', '9'], "--nodes must be a whole number from 1 to 7, not '9'"],
 ])('%j is refused', async (args, message) => {
   const { exit, output } = await runHoldfast(['chaos', ...args]);

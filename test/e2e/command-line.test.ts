@@ -76,14 +76,18 @@ test('a mistake on the command line names the directive', async () => {
   expect(await fails('serve', path.join(scratch(), 'missing.conf'))).toMatch(/missing\.conf/);
 });
 
-test('follow and --log-only, the former names of standby and --witnesses, still work', async () => {
-  for (const command of ['standby', 'follow'])
-    expect(await fails(command, '127.0.0.1:1')).toMatch(/standby needs --to host:port/);
-  for (const option of ['--witnesses', '--log-only'])
-    expect(await fails('local', option, '2')).toContain(`${option} must be a whole number from 0 to 1, not '2'`);
-  expect(await fails('local', '--witnesses', '1', '--log-only', '1')).toMatch(
-    /former name of --witnesses; give only one/,
-  );
+test.each([
+  ['follow 127.0.0.1:1', "unknown command 'follow'"],
+  ['local --dir DIR/local --log-only 1', 'log-only'],
+  ['chaos --log-only 1', 'log-only'],
+  ['snapshot list --from DIR', 'from: unknown directive'],
+  ['restore --store DIR --to-time 2026-01-31T12:00:00Z --dry-run', /to-time|needs --at/],
+  ['restore --from-node DIR --to-index 5 --dry-run', 'to-index'],
+  ['key show k --at 5 --from DIR', "does not accept '--from'"],
+  ['log query --key k --store DIR --to 5', "'--to 5' cannot be used"],
+])('holdfast %s is refused for its former name', async (line, reason) => {
+  const dir = scratch();
+  expect(await fails(...line.split(' ').map((word) => word.replace('DIR', dir)))).toMatch(reason);
 });
 
 test('version and help', async () => {

@@ -8,7 +8,6 @@ import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { type Cluster, type ClusterOptions, startCluster } from './lib/cluster.ts';
 import { Load } from './lib/load.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { olderBuild, VERSION_12_COMMIT } from './lib/older-build.ts';
 import { until } from './lib/until.ts';
 
 const DIRECTIVES = ['--enable-debug-command', 'yes', '--archive-interval-seconds', '1'];
@@ -109,7 +108,7 @@ test('a leader that differs hands over, installs a snapshot of the majority, and
   expect(odd.output.split('has dropped out')[1]).toMatch(/loading a snapshot.*snapshots\//);
   const saved = fs.readFileSync(path.join(odd.dir, 'diverged/data.rdb'), 'latin1');
   expect([saved.slice(0, 5), saved.includes('w0l0'), saved.includes('kept')]).toEqual(['REDIS', true, false]);
-  const verified = await runHoldfast(['snapshot', 'verify', '--all', '--from', path.join(cluster.dir, 'store')]);
+  const verified = await runHoldfast(['snapshot', 'verify', '--all', '--store', path.join(cluster.dir, 'store')]);
   expect(verified.output).toContain('are intact');
 
   // A replay of its log would make it differ again.
@@ -230,29 +229,3 @@ test('a member that is added during a dispute decides it, and the leader serves 
   for (const node of [odd, sound, added])
     await until(`the key on ${node.name}`, async () => (await node.ask('GET', 'lost')) === 'kept');
 });
-
-test(
-  'the earlier release replays the checkpoints of this one, and leads beside it',
-  { tags: ['long'] },
-  async (context) => {
-    const older = olderBuild(VERSION_12_COMMIT);
-    if (older === undefined) context.skip(`the git history has no ${VERSION_12_COMMIT}`);
-    const cluster = await startCluster({ cold: true, ownStores: true, directives: DIRECTIVES });
-    const env = { ...process.env, HOLDFAST_MACHINE_VERSION_HOLD: 'yes' };
-    for (const node of cluster.nodes) [node.main, node.env] = [older, env];
-    await cluster.initAndStart();
-    await shows(cluster.node(0), 'machine_version', '12');
-    const restart = async (node: TestNode, main: string | undefined): Promise<void> => {
-      await node.stop();
-      node.main = main;
-      node.start();
-      await node.waitReady();
-      await cluster.lead(node);
-      await node.ask('INCR', 'restarts');
-      await node.save();
-    };
-    for (const node of cluster.nodes) await restart(node, undefined);
-    await restart(cluster.node(0), older);
-    expect((await cluster.agree()).dump.get('0/restarts')).toBe('-1 4');
-  },
-);

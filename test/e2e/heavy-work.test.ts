@@ -18,7 +18,7 @@ test('a standby catches up with more work than one record may take', async () =>
   const jobs = Array.from({ length: JOBS }, (_, i) => `job:${i}`);
   for (let from = 0; from < JOBS; from += 10_000)
     await primary.ask('RPUSH', 'jobs', ...jobs.slice(from, from + 10_000));
-  await holdfast('follow', addressOf(primary), '--to', addressOf(standby));
+  await holdfast('standby', addressOf(primary), '--to', addressOf(standby));
   await until('the copy', async () => (await standby.ask('LLEN', 'jobs')) === JOBS);
   const copies = await fieldOf(standby, 'follow_copies');
 

@@ -32,7 +32,7 @@ test('deleted keys come back as they were, and nothing is overwritten unasked', 
   await node.ask('ACL', 'SETUSER', 'ada', 'on', '>secret', '+@all', '~*');
   // The store may still be empty, and then names no cluster.
   const status = (await node.ask('HOLDFAST', 'STATUS')) as string[];
-  const from = ['--from', store, '--key-file', keys, '--cluster', status[status.indexOf('cluster') + 1]!];
+  const from = ['--store', store, '--key-file', keys, '--cluster', status[status.indexOf('cluster') + 1]!];
   const key = async (...args: readonly string[]): Promise<string> => {
     const login = ['--to', `127.0.0.1:${node.port}`, '--user', 'ada', '--password', 'secret'];
     const { exit, output } = await runHoldfast(['key', ...args, '--wait-seconds', '120', ...from, ...login]);

@@ -40,7 +40,7 @@ const damageNewest = (store: string): void =>
   flipBit(path.join(path.dirname(snapshotsIn(store).at(-1)!), 'data.rdb'), MiB, 0);
 
 async function verified(store: string, ...more: string[]): Promise<void> {
-  const { exit, output } = await runHoldfast(['snapshot', 'verify', '--from', store, ...more]);
+  const { exit, output } = await runHoldfast(['snapshot', 'verify', '--store', store, ...more]);
   expect(exit.code, output).toBe(0);
 }
 
@@ -83,8 +83,10 @@ test(
     await (await cluster.leader()).ask('FLUSHALL');
     await until('a second snapshot', async () => (await (await cluster.leader()).ask('SAVE')) === 'OK');
     await verified(store, '--key-file', keyFile);
-    expect((await runHoldfast(['snapshot', 'verify', '--from', store])).output).toContain('use --key-file');
-    expect((await runHoldfast(['snapshot', 'verify', '--all', '--from', store])).output).toContain('give a --key-file');
+    expect((await runHoldfast(['snapshot', 'verify', '--store', store])).output).toContain('use --key-file');
+    expect((await runHoldfast(['snapshot', 'verify', '--all', '--store', store])).output).toContain(
+      'give a --key-file',
+    );
   },
 );
 

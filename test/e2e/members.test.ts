@@ -134,7 +134,7 @@ test('a cluster in which a member was replaced is restored as one cluster, on th
 
   const root = path.join(cluster.dir, 'restored');
   expect(
-    await holdfast('restore', '--from', store, '--to-time', new Date().toISOString(), '--dir', root, '--nodes', '3'),
+    await holdfast('restore', '--store', store, '--at', new Date().toISOString(), '--dir', root, '--nodes', '3'),
   ).toContain('its members are n1=');
   for (const node of members) {
     fs.rmSync(node.dir, { recursive: true });

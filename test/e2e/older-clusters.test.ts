@@ -39,7 +39,7 @@ const repeated = (idMs: number): unknown[] =>
 /** Loads the snapshots, whose sidecars have the slots, roles and ids. The nodes themselves replay their logs. */
 async function verifySnapshots(nodes: Pair): Promise<void> {
   for (const node of nodes)
-    expect(await holdfast('snapshot', 'verify', '--all', '--from', storeOf(node))).toMatch(/(is|are) intact/);
+    expect(await holdfast('snapshot', 'verify', '--all', '--store', storeOf(node))).toMatch(/(is|are) intact/);
 }
 
 test.each(commits)('the shards of %s have their slots, and move one', async (commit) => {

@@ -3,7 +3,6 @@
 import { expect, test } from 'vitest';
 import { type Cluster, startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
-import { olderBuild, VERSION_10_COMMIT } from './lib/older-build.ts';
 import { ConnectionLost, type RespClient } from './lib/resp.ts';
 import { until } from './lib/until.ts';
 
@@ -114,25 +113,6 @@ test(
     expect([replies, await timeoutsOf(cluster.nodes)]).toEqual([new Set([3]), ['0', '0', '0']]);
     await until('all to be heard', () => listeners.every(({ received }) => received.get('pool')?.length === BETWEEN));
     for (const { received } of listeners) expect(received.get('pool')).toEqual(upTo(BETWEEN));
-    await Promise.all(listeners.flatMap(({ checks }) => checks));
-  },
-);
-
-test(
-  'a member of the release before is not waited for, and all hear all messages',
-  { tags: 'timed' },
-  async (context) => {
-    const main = olderBuild(VERSION_10_COMMIT);
-    if (main === undefined) context.skip(`the git history has no ${VERSION_10_COMMIT}`);
-    const cluster = await startCluster({ cold: true });
-    cluster.node(2).main = main;
-    await cluster.initAndStart();
-    await allConnected(cluster);
-    const listeners = await Promise.all(cluster.nodes.map((node) => Listener.on(node)));
-    const replies = await publishInTurn(cluster, BETWEEN);
-    expect([replies, await timeoutsOf(cluster.nodes)]).toEqual([new Set([1, 2]), ['0', '0', undefined]]);
-    await until('all to be heard', () => listeners.every(({ received }) => received.get('pool')?.length === BETWEEN));
-    for (const { received } of listeners) expect(new Set(received.get('pool'))).toEqual(new Set(upTo(BETWEEN)));
     await Promise.all(listeners.flatMap(({ checks }) => checks));
   },
 );

@@ -1,4 +1,4 @@
-// The replay process of this build, as a running node of this or an older release asks it.
+// The replay process of this build, as a running node asks it.
 // Tier: all
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import type { PastChange } from '../../src/server/console/key-history.ts';
 import { startCluster, tempDir } from './lib/cluster.ts';
 import { MAIN } from './lib/node-process.ts';
 
-test('key-replay answers a question with an id, and one without, and ends with its node', async () => {
+test('key-replay answers a question, and ends with its node', async () => {
   const child = spawn(process.execPath, [MAIN, 'key-replay'], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     serialization: 'advanced',
@@ -28,7 +28,6 @@ test('key-replay answers a question with an id, and one without, and ends with i
   };
   const answer = { kind: 'error', text: expect.stringContaining('This node has no archive') as unknown };
   expect(await ask({ id: 7, request })).toEqual({ id: 7, answer });
-  expect(await ask(request)).toEqual(answer);
   child.disconnect();
   expect(await once(child, 'exit')).toEqual([0, null]);
 });

@@ -35,11 +35,11 @@ test.skipIf(oracleMissing !== undefined).each([
   await source.ask('EVAL', "redis.call('SET', KEYS[1], 19.99)", 1, 'price');
   const at = ['--at', String(await source.appliedIndex()), '--wait-seconds', '120'];
   await source.ask('FLUSHALL');
-  await holdfast('key', 'restore', '--match', '*', ...at, '--from', store, '--to', addressOf(source));
+  await holdfast('key', 'restore', '--match', '*', ...at, '--store', store, '--to', addressOf(source));
   expect(await valuesOf(source)).toEqual([from.score, from.price, ['a']]);
 
   await source.save();
-  await holdfast('snapshot', 'export', '--from', store, '--out', file);
+  await holdfast('snapshot', 'export', '--store', store, '--out', file);
   for (const args of [[file], [`redis://${addressOf(source)}`, '--cut-over']]) {
     await target.ask('FLUSHALL');
     await holdfast('import', ...args, '--to', addressOf(target)); // at most 2: the lists above

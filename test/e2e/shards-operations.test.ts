@@ -87,7 +87,7 @@ test('a backup under load restores both shards to one moment, with TLS and a pas
     restored,
     '--nodes',
     '1',
-    '--from',
+    '--store',
     path.join(data, 'objects'),
   ]);
   expect(restore.exit.code, restore.output).toBe(0);

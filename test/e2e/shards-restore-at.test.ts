@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { Cluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { olderBuild, VERSION_12_COMMIT } from './lib/older-build.ts';
+import { expectedIn, unpack } from './lib/older-data.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { keyOfShard, SHARD_SECRET, Shards } from './lib/shards.ts';
 import { addressOf } from './lib/standby.ts';
@@ -35,11 +35,14 @@ class World {
     return this.shards.shard(1).node(0);
   }
 
-  static async start(main?: string): Promise<World> {
+  constructor() {
+    onTestFailed(() => console.error(this.shards.logs()));
+    onTestFinished(() => this.shards.dispose());
+  }
+
+  static async start(): Promise<World> {
     const world = new World();
     const { dir, shards, store } = world;
-    onTestFailed(() => console.error(shards.logs()));
-    onTestFinished(() => shards.dispose());
     fs.mkdirSync(store);
     const directives = ['--object-store', store, '--archive-interval-seconds', '1'];
     await shards.add({ nodes: 1, directives: ['--shard-slots', '0-16383', ...directives] });
@@ -47,7 +50,6 @@ class World {
     const preload = path.join(dir, 'ahead.cjs');
     fs.writeFileSync(preload, `const { now } = Date; Date.now = () => now() + ${AHEAD_MS};`);
     world.receiver.env = { ...process.env, NODE_OPTIONS: `--require ${preload}` };
-    world.source.main = world.receiver.main = main;
     await Promise.all(shards.clusters.map((cluster) => cluster.initAndStart()));
     await shards.whole();
     await until('the shards to meet', async () => JSON.stringify(await slotsOf(world.source)).includes('"s2"'));
@@ -125,11 +127,11 @@ test('a restore to the time just after a move has every key, although the clocks
 test(
   'the archives of an earlier release are refused at such a time, and the time that is named works',
   LONG,
-  async (context) => {
-    const world = await World.start(olderBuild(VERSION_12_COMMIT) ?? context.skip('the git history is incomplete'));
-    const time = await world.move();
-    await world.untilArchived(world.source, world.receiver);
-    await world.end();
+  async () => {
+    // The fixture is the store of such a world of 963d9a4f, with the time that `move` has returned.
+    const world = new World();
+    unpack('version-12/moved-slots', world.dir);
+    const { time } = expectedIn(world.dir) as { time: string };
     const refusal = await world.restore(time);
     const earlier = /^1 [^]*the slots 0-8191 would have no shard.*works: --at (\S+)$/.exec(refusal)?.[1];
     expect(earlier, refusal).toBeDefined();

@@ -7,7 +7,6 @@ import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { Cluster, tempDir } from './lib/cluster.ts';
 import { doctorSays } from './lib/doctor.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { olderBuild, PREVIOUS_VERSION_COMMIT } from './lib/older-build.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { keyOfShard, SHARD_SECRET, Shards, slotOfKey, startShards } from './lib/shards.ts';
 import { addressOf } from './lib/standby.ts';
@@ -62,7 +61,7 @@ async function startCopy(shards: Shards, file: string, place: number, ...seeds: 
     ],
   });
   shards.clusters.push(cluster);
-  const args = [file, '--shard', name, '--from', STORE, '--dir', path.join(cluster.dir, 'new')];
+  const args = [file, '--shard', name, '--store', STORE, '--dir', path.join(cluster.dir, 'new')];
   const { exit, output } = await runHoldfast(['shards', 'restore', ...args]);
   expect(exit.code, output).toBe(0);
   await cluster.initAndStart();
@@ -167,26 +166,6 @@ test('a backup warns of slots that no shard has', async ({ onTestFinished }) => 
   expect(await shardsAt(cluster.node(0), 'backup', '--out', path.join(cluster.dir, 'backup.json'))).toMatch(
     /^0 [^]*warning: no shard has the slots 8192-16383/,
   );
-});
-
-test('slots move both ways between an upgraded shard and one that is not, and both get a roster', async (context) => {
-  const older = olderBuild(PREVIOUS_VERSION_COMMIT);
-  if (older === undefined) context.skip(`the git history has no ${PREVIOUS_VERSION_COMMIT}`);
-  const shards = await startShards({ nodes: [1] });
-  const second = await shards.add({ nodes: 1 });
-  const [own, other] = [shards.shard(0).node(0), second.node(0)];
-  other.main = older;
-  await second.initAndStart();
-  await own.ask('SET', KEY, 'v');
-  await answers(own, 'HOLDFAST SHARDS', /"name":"s2"/);
-  const move = ['move', '--slots', String(slotOfKey(KEY)), '--into'];
-  for (const into of ['s2', 's1', 's2']) expect(await shardsAt(own, ...move, into)).toMatch(/^0 /);
-  await other.stop();
-  other.main = undefined;
-  other.start();
-  await answers(own, 'HOLDFAST SLOTS', /"lines":.*"s2"/);
-  expect(await shardsAt(own, ...move, 's1')).toMatch(/^0 /);
-  expect(await own.ask('GET', KEY)).toBe('v');
 });
 
 test('a shard that joins without the password of the others is reported by its log, by shards and by doctor', async () => {

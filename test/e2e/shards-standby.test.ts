@@ -7,7 +7,6 @@ import { Cluster as ClusterClient } from 'ioredis';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { startCluster, tempDir } from './lib/cluster.ts';
 import { runHoldfast, type TestNode } from './lib/node-process.ts';
-import { olderBuild, VERSION_12_COMMIT } from './lib/older-build.ts';
 import { keyOfShard, SHARD_SECRET, Shards, slotOfKey, startShards } from './lib/shards.ts';
 import { addressOf, fieldOf, holdfast } from './lib/standby.ts';
 import { until } from './lib/until.ts';
@@ -28,11 +27,11 @@ const hasRoster = (node: TestNode, last: string): Promise<unknown> =>
   until(`${last} on the roster`, async () => String(await node.ask('HOLDFAST', 'SLOTS')).includes(`{"name":"${last}"`));
 
 /** Starts shards without slots, each with the given number of nodes. */
-async function startEmpty(sizes: readonly number[], main?: string): Promise<Shards> {
+async function startEmpty(sizes: readonly number[]): Promise<Shards> {
   const shards = new Shards();
   onTestFailed(() => console.error(shards.logs()));
   onTestFinished(() => shards.dispose());
-  for (const nodes of sizes) (await shards.add({ nodes })).node(0).main = main;
+  for (const nodes of sizes) await shards.add({ nodes });
   await Promise.all(shards.clusters.map((cluster) => cluster.initAndStart()));
   for (const node of shards.alive) for (const name of ['s1', `s${sizes.length}`]) await hasRoster(node, name);
   return shards;
@@ -204,22 +203,14 @@ test('a shard that is fenced during a move can become a standby', async () => {
   expect(String(await west[0].ask('HOLDFAST', 'SLOTS'))).not.toContain('"move"');
 });
 
-test('only the same shards in another set, of a recent release, can be a standby', async (context) => {
-  const older = olderBuild(VERSION_12_COMMIT) ?? context.skip('the git history is incomplete');
-  const [two, one, old, plain] = await Promise.all([
-    startEmpty([1, 1]),
-    startEmpty([1]),
-    startEmpty([1], older),
-    startCluster({ nodes: 1 }),
-  ]);
-  const [pair, single, oldShard, noShard] = [nodesOf(two), one.alive[0]!, old.alive[0]!, plain.node(0)];
+test('only the same shards in another set can be a standby', async () => {
+  const [two, one, plain] = await Promise.all([startEmpty([1, 1]), startEmpty([1]), startCluster({ nodes: 1 })]);
+  const [pair, single, noShard] = [nodesOf(two), one.alive[0]!, plain.node(0)];
   for (const [primary, standby, reason] of [
     [pair[0], single, /are s1, s2, and these are s1; a standby needs the same names/],
     [pair[0], pair[1], /belongs to these very shards/],
     [single, noShard, /is shard s1, and this cluster is no shard/],
     [noShard, single, /is no shard, and this cluster is shard s1/],
-    [oldShard, single, /is a shard below machine version 16/],
-    [single, oldShard, /a shard cannot follow/],
   ] as const)
     expect(await outcomeOf('standby', addressOf(primary), '--to', addressOf(standby))).toMatch(reason);
   await expect(pair[1].ask('HOLDFAST', 'FOLLOW', addressOf(pair[0]), 'FLUSH')).rejects.toThrow(/these very shards/);

@@ -276,9 +276,9 @@ test(`holdfast restore, killed ${ROUNDS} times`, { timeout: TIMEOUT_MS }, async 
   const names = ['n1', 'n2', 'n3'];
   const args = (to: string): string[] => [
     'restore',
-    '--from',
+    '--store',
     root,
-    '--to-time',
+    '--at',
     '2999-01-01T00:00:00Z',
     '--dir',
     to,

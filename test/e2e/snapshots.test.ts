@@ -113,14 +113,14 @@ test.skipIf(!hasRedis)(
       'a snapshot with everything written so far is published',
     );
     const store = path.join(dir, 'a', 'objects');
-    expect(await tool('snapshot', 'list', '--from', store)).toMatch(
+    expect(await tool('snapshot', 'list', '--store', store)).toMatch(
       /verified when it was made[\s\S]*every entry from \d+ to \d+ can be restored/,
     );
-    expect(await tool('snapshot', 'verify', '--from', store)).toMatch(
+    expect(await tool('snapshot', 'verify', '--store', store)).toMatch(
       /digest [0-9a-f]{16} as written[\s\S]*are intact/,
     );
     const file = path.join(dir, 'dump.rdb');
-    await tool('snapshot', 'export', '--from', store, '--out', file);
+    await tool('snapshot', 'export', '--store', store, '--out', file);
     const check = spawnSync('redis-check-rdb', [file], { encoding: 'utf8' });
     expect(check.status, check.stdout).toBe(0);
     const digest = await client.send('DEBUG', 'DIGEST');
@@ -169,25 +169,25 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
   await until('a snapshotter', () => (pids().length > 4 ? true : undefined));
   await until('a snapshot', async () => ((await client.send('SAVE')) === 'OK' ? true : undefined));
   const store = path.join(dir, 'a', 'objects');
-  expect(await tool('snapshot', 'verify', '--all', '--from', store)).toContain('are intact');
+  expect(await tool('snapshot', 'verify', '--all', '--store', store)).toContain('are intact');
   for (const [index, digest] of sums) {
     const made = path.join(dir, `restored-${index}`);
-    const output = await tool('restore', '--from', store, '--to-index', String(index), '--dir', made, '--nodes', '1');
+    const output = await tool('restore', '--store', store, '--at', String(index), '--dir', made, '--nodes', '1');
     expect(output).toContain(`restored to entry ${index}`);
     expect(fs.readdirSync(path.join(made, 'n1/restore')).sort()).toEqual(['restore.json', 'sidecar', 'snapshot.rdb']);
     if (hasRedis) expect(await redisDigest(path.join(made, 'n1/restore/snapshot.rdb')), `index ${index}`).toBe(digest);
   }
   const [[index, digest] = [0, '']] = sums;
-  expect(await tool('restore', '--from', store, '--to-index', String(index), '--dry-run')).toContain(
+  expect(await tool('restore', '--store', store, '--at', String(index), '--dry-run')).toContain(
     'dry run: nothing was written',
   );
   expect(
-    (await runHoldfast(['restore', '--from', store, '--to-index', '999999999', '--dir', path.join(dir, 'x')])).output,
+    (await runHoldfast(['restore', '--store', store, '--at', '999999999', '--dir', path.join(dir, 'x')])).output,
   ).toMatch(/ends at entry \d+/);
 
   // The new cluster goes on from there, with an archive of its own.
   const made = path.join(dir, 'restored');
-  await tool('restore', '--from', store, '--to-index', String(index), '--dir', made, '--nodes', '3');
+  await tool('restore', '--store', store, '--at', String(index), '--dir', made, '--nodes', '3');
   const again = await local(made, 3);
   await again.client.send('DEL', 'first');
   await again.client.send('SET', 'first', '1');
@@ -195,7 +195,7 @@ test('killed again and again, the snapshotter goes on; a restore gives what was 
   await until('a snapshot of the new cluster', async () =>
     (await again.client.send('SAVE')) === 'OK' ? true : undefined,
   );
-  expect(await tool('snapshot', 'verify', '--from', path.join(made, 'objects'))).toContain('are intact');
+  expect(await tool('snapshot', 'verify', '--store', path.join(made, 'objects'))).toContain('are intact');
 });
 
 test('the snapshotter ends with its node, however that ends', async () => {
@@ -222,14 +222,14 @@ test('verify names the segment of another log that a restore refuses', async () 
   const other = new LogModel(new Prng(2));
   while (other.lastIndex < lastIndex) other.run(0, ['INCR', 'other']);
   await store.put(key, encodeSegment('c', other.entries.slice(firstIndex - 1, lastIndex)));
-  const verified = await runHoldfast(['snapshot', 'verify', '--all', '--from', dir]);
+  const verified = await runHoldfast(['snapshot', 'verify', '--all', '--store', dir]);
   expect(verified.exit).toEqual({ code: 1, signal: null });
   expect(verified.output).toContain(`${key}: verification failed: ${key}: entry ${firstIndex} has term `);
   const restored = await runHoldfast([
     'restore',
-    '--from',
+    '--store',
     dir,
-    '--to-index',
+    '--at',
     String(lastIndex),
     '--dir',
     path.join(scratch(), 'new'),

@@ -1,18 +1,17 @@
 // The operator's ways out of docs/recovery.md, for a log whose replay does not match its checkpoints.
 //
-// An earlier release spoils the log: its ZREMRANGEBYLEX on unequal scores depends on the shape of the tree, and a tree
-// that is loaded from a snapshot has another shape than the one that grew.
+// Three nodes of 963d9a4f have spoilt the log in the fixture: their ZREMRANGEBYLEX on unequal scores depends on the shape
+// of the tree, and a tree that is loaded from a snapshot has another shape than the one that grew. They compacted their
+// logs behind a snapshot, ran that command, and set `LATER_KEYS` with a checkpoint between each two.
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { Prng } from '../../src/base/prng.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { runHoldfast } from './lib/node-process.ts';
-import { olderBuild, VERSION_12_COMMIT } from './lib/older-build.ts';
+import { expectedIn, unpack } from './lib/older-data.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
 
-const OLDER = olderBuild(VERSION_12_COMMIT);
 const LATER_KEYS = ['before-checkpoints', 'between-checkpoints', 'after-checkpoints'];
 const IGNORED = /ignored a checkpoint that the replay does not match.*entry\W+\d+.*[0-9a-f]{16}.*[0-9a-f]{16}/;
 
@@ -22,7 +21,7 @@ interface Spoilt {
   readonly clusterId: string;
   /** Entry of the last write, which the archive has. */
   readonly lastIndex: string;
-  /** Starts all nodes of this build, with these directives added. */
+  /** Starts all nodes, with these directives added. */
   readonly restart: (...more: readonly string[]) => Promise<void>;
 }
 
@@ -32,22 +31,12 @@ async function snapshot(set: StatefulSet): Promise<void> {
   });
 }
 
-/** Asks for a checkpoint as a snapshotter does. A real snapshot would begin behind the spoilt entry, and hide it. */
-async function checkpoint(set: StatefulSet): Promise<void> {
-  const lastIndex = async (): Promise<number> => Number(await set.info(0, 'raft_last_index'));
-  const checkpointBehind = await lastIndex();
-  const report = JSON.stringify({ name: 'test', state: 'idle', fault: '', checkpointBehind });
-  await until('a checkpoint', async () => {
-    for (const pod of set.all) await set.send(pod, 'HOLDFAST', 'SNAPSHOTTER', report);
-    return (await lastIndex()) > checkpointBehind;
-  });
-}
-
 /** Returns a stopped cluster that has written `LATER_KEYS` after the entry that replays differently. */
 async function spoiltCluster(): Promise<Spoilt> {
   const set = await StatefulSet.make(3);
   const store = path.join(set.dir, 'bucket');
-  fs.mkdirSync(store);
+  unpack('version-12/spoilt-log', set.dir);
+  const { lastIndex } = expectedIn(set.dir) as Pick<Spoilt, 'lastIndex'>;
   const restart = async (...more: readonly string[]): Promise<void> => {
     await set.kill(...set.all);
     set.directives = (pod) => [
@@ -56,31 +45,6 @@ async function spoiltCluster(): Promise<Spoilt> {
     ];
     set.start(...set.all);
   };
-  set.main = OLDER;
-  await restart();
-  await set.voting(...set.all);
-
-  const random = new Prng(1);
-  const players = Array.from({ length: 2000 }, (_, i) => `${random.below(100_000)} player:${i}`);
-  const fill = "for i = 1, #ARGV, 2 do redis.call('ZADD', KEYS[1], ARGV[i], ARGV[i + 1]) end return #ARGV / 2";
-  expect(await set.send(0, 'EVAL', fill, '1', 'board', ...players.join(' ').split(' '))).toBe(2000); // at most 4000: scores and names
-  // A full segment lets the nodes compact their logs, so that a start needs the snapshot.
-  for (let i = 0; i < 20; i++) await set.answers(0, `SET filler ${'x'.repeat(1_000_000)}`, 'OK');
-  await set.answers(0, 'SET filler x', 'OK');
-  await snapshot(set);
-  for (const pod of set.all)
-    await until('a compacted log', async () => Number(await set.info(pod, 'raft_log_first_index')) > 2);
-
-  expect(await set.send(0, 'ZREMRANGEBYLEX', 'board', '[player:1', '(player:5')).toBeTypeOf('number');
-  for (const key of LATER_KEYS) {
-    if (key !== LATER_KEYS[0]) await checkpoint(set);
-    await set.answers(0, `SET ${key} kept`, 'OK');
-  }
-  const lastIndex = (await set.info(0, 'raft_last_index'))!;
-  const plan = ['restore', '--dry-run', '--at', lastIndex, '--store', store];
-  await until('the archive', async () => (await holdfast(...plan)).startsWith('0 '));
-  await set.kill(...set.all);
-  set.main = undefined;
   return { set, store, clusterId: set.clusterId(0), lastIndex, restart };
 }
 
@@ -128,7 +92,7 @@ async function expectSound({ set, store, clusterId, restart }: Spoilt): Promise<
   expect(again).not.toMatch(/checkpoint/);
 }
 
-test.skipIf(OLDER === undefined).for(['restore-from-survivor', 'restore-to-moment'])(
+test.for(['restore-from-survivor', 'restore-to-moment'])(
   '%s goes past a checkpoint only with ignore-checkpoints',
   async (directive) => {
     const spoilt = await spoiltCluster();
@@ -143,7 +107,7 @@ test.skipIf(OLDER === undefined).for(['restore-from-survivor', 'restore-to-momen
   },
 );
 
-test.skipIf(OLDER === undefined)('the commands go past a checkpoint only with --ignore-checkpoints yes', async () => {
+test('the commands go past a checkpoint only with --ignore-checkpoints yes', async () => {
   const spoilt = await spoiltCluster();
   const { set, store, lastIndex, restart } = spoilt;
   const restored = path.join(set.dir, 'restored');

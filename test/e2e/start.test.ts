@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { localTlsIn, makeLocalTls } from '../../src/cli/embedded/local-tls.ts';
 import { runHoldfast } from './lib/node-process.ts';
-import { olderBuild, VERSION_8_COMMIT } from './lib/older-build.ts';
+import { unpackOlderData } from './lib/older-data.ts';
 import { StatefulSet } from './lib/stateful-set.ts';
 import { until } from './lib/until.ts';
 
@@ -180,26 +180,18 @@ test('a cluster that init has made heals a lost volume under start, with TLS bet
   expect(await set.replyForms(1)).toBe('redis-8');
 });
 
-test('a cluster that an older release has founded keeps the old reply forms, upgraded or restored', async (context) => {
+test('a cluster that an older release has founded keeps the old reply forms, upgraded or restored', async () => {
   const set = await StatefulSet.make(1);
-  set.main = olderBuild(VERSION_8_COMMIT);
-  if (set.main === undefined) context.skip(`the git history has no ${VERSION_8_COMMIT}`);
-  const store = path.join(set.dir, 'bucket');
-  fs.mkdirSync(store);
-  const common = ['--object-store', store, '--restore-if-empty', 'yes', '--archive-interval-seconds', '1'];
-  set.directives = () => common;
-  set.start(0);
-  await set.answers(0, 'SET k 1', 'OK');
-  await set.answers(0, 'SAVE', 'OK');
-  expect(await set.info(0, 'machine_version')).toBe('8');
-  await set.kill(0);
-
-  set.main = undefined;
-  // Without a snapshotter, the backup stays that of the older release.
-  set.directives = () => [...common, '--snapshotter', 'no'];
+  const { digest } = unpackOlderData('4f90635', set.dir);
+  fs.renameSync(path.join(set.dir, 'n1'), set.volume(0));
+  set.directives = () => [
+    ...['--node-id', 'n1', '--enable-debug-command', 'yes'],
+    // Without a snapshotter, the backup stays that of the older release.
+    ...['--object-store', path.join(set.dir, 'objects'), '--restore-if-empty', 'yes', '--snapshotter', 'no'],
+  ];
   for (const way of ['upgraded', 'restored']) {
     set.start(0);
-    await set.answers(0, 'GET k', '1');
+    await set.answers(0, 'DEBUG DIGEST', digest);
     expect(await set.replyForms(0), way).toBe('redis-7');
     expect(await set.send(0, 'CONFIG', 'GET', 'admin-scope'), way).toEqual(['admin-scope', 'node']);
     await set.lose(0);

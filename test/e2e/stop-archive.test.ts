@@ -68,7 +68,17 @@ const portsOf = (nodes: readonly { readonly port: number }[]): number[] => nodes
 /** Restores the end of the backup, and looks for the keys in the new node's RDB file, which does not compress them. */
 async function expectRestored(store: string, keys: readonly string[], note?: string): Promise<void> {
   const dir = path.join(scratch(), 'restored');
-  const { exit, output } = await runHoldfast(['restore', '--from', store, '--at', '-0s', '--dir', dir, '--nodes', '1']);
+  const { exit, output } = await runHoldfast([
+    'restore',
+    '--store',
+    store,
+    '--at',
+    '-0s',
+    '--dir',
+    dir,
+    '--nodes',
+    '1',
+  ]);
   expect(exit, output).toEqual(CLEAN);
   const found = new Set(fs.readFileSync(path.join(dir, 'n1/restore/snapshot.rdb'), 'latin1').match(/<\d+>/g));
   expect(keys.filter((key) => found.has(key)).length, note).toBe(keys.length);

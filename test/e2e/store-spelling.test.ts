@@ -40,7 +40,7 @@ test.for([
   ['start --object-store nas:/export/b', 'command line: object-store'],
   ['local --nodes 1 --object-store nas:/export/b', 'command line: object-store'],
   ['snapshot verify --store ~/backups', 'command line: --store'],
-  ['restore --from ~/backups --at -1m --dir new', 'command line: --from'],
+  ['restore --store ~/backups --at -1m --dir new', 'command line: --store'],
   ['snapshot copy --store . --to nas:/export/b', 'command line: --to'],
 ] as const)('holdfast %s refuses a missing folder, and names the place', async ([line, place]) => {
   const cwd = folder();

@@ -176,7 +176,7 @@ test('a backup is verified, restored and imported with less memory than its data
   const node = await alone();
   await fill(node, 0, 12_000);
   await node.save();
-  const from = ['--from', path.join(node.dir, 'objects')];
+  const from = ['--store', path.join(node.dir, 'objects')];
   const [dir, file] = [path.join(folder(), 'restored'), path.join(folder(), 'dump.rdb')];
   const restore = [
     'restore',

@@ -26,7 +26,7 @@ test('no node and no command makes the folder again, and snapshots go on when it
     await until(`hf-${pod} to open the store`, () => set.log(pod).includes('snapshotter started', logged[pod]));
   expect(fs.existsSync(store)).toBe(false);
 
-  const listing = await runHoldfast(['snapshot', 'list', '--from', store]);
+  const listing = await runHoldfast(['snapshot', 'list', '--store', store]);
   expect([listing.exit.code, listing.output]).toEqual([1, expect.stringMatching(/the directory is mounted/)]);
   expect((await runHoldfast(['doctor', ...set.argsOf(0)])).output).toMatch(/is gone; mount its volume/);
   expect(fs.existsSync(store)).toBe(false);

@@ -121,7 +121,7 @@ test('the console of a standby says so on every page, and offers writes only onc
     startCluster({ nodes: 1, nodeDirectives }),
   ]);
   await primary.node(0).ask('HSET', 'user:1', 'name', 'Ada');
-  await holdfast('follow', addressOf(primary.node(0)), '--to', addressOf(standby.node(0)));
+  await holdfast('standby', addressOf(primary.node(0)), '--to', addressOf(standby.node(0)));
   await caughtUp(standby, primary);
   await logIn(standby.node(0));
   await browser.sees('commands / s', '.tiles');

@@ -109,12 +109,12 @@ describe('a surviving data directory', () => {
     expect(output).toContain(`digest ${log.digests[last]}`);
     expect(restoredTo(path.join(root, 'all'))).toBe(last);
     expect(
-      await run('--from-node', dir, '--dir', path.join(root, 'known'), '--nodes', '1', '--to-index', String(last - 3)),
+      await run('--from-node', dir, '--dir', path.join(root, 'known'), '--nodes', '1', '--at', String(last - 3)),
     ).toContain(`left out: entry ${last - 2}`);
     expect(restoredTo(path.join(root, 'known'))).toBe(last - 3);
-    expect(
-      await refusal('--from-node', dir, '--dir', path.join(root, 'more'), '--to-index', String(last + 1)),
-    ).toContain(`ends at entry ${last}, before ${last + 1}`);
+    expect(await refusal('--from-node', dir, '--dir', path.join(root, 'more'), '--at', String(last + 1))).toContain(
+      `ends at entry ${last}, before ${last + 1}`,
+    );
     expect(await run('--from-node', dir, '--dry-run')).toMatch(/ends at entry.*nothing was written/s);
   });
 
@@ -125,7 +125,7 @@ describe('a surviving data directory', () => {
     log.write(5);
     const root = tempDir();
     await stoppedNode(path.join(root, 'n1'), log.entries, log.lastIndex);
-    await run('--from-node', path.join(root, 'n1'), '--dir', path.join(root, 'new'), '--to-index', '8');
+    await run('--from-node', path.join(root, 'n1'), '--dir', path.join(root, 'new'), '--at', '8');
     expect(fs.readdirSync(path.join(root, 'new'))).toEqual(['n1', 'n3', 'n4']);
   });
 
@@ -199,23 +199,14 @@ describe('a surviving data directory', () => {
     expect(await refusal('--from-node', dir, '--dir', path.join(root, 'a'))).toMatch(
       /begins after entry \d+, so that point needs a snapshot .*name the object store/,
     );
-    expect(await run('--from-node', dir, '--from', objects, '--dir', path.join(root, 'b'))).toContain(
+    expect(await run('--from-node', dir, '--store', objects, '--dir', path.join(root, 'b'))).toContain(
       `digest ${log.digests.at(-1)}`,
     );
     expect(restoredTo(path.join(root, 'b'))).toBe(log.lastIndex);
     // Before where the node's log begins, and between that and the end of the archive.
     for (const to of [index - 3, index + 2]) {
       expect(
-        await run(
-          '--from-node',
-          dir,
-          '--from',
-          objects,
-          '--dir',
-          path.join(root, `to-${to}`),
-          '--to-index',
-          String(to),
-        ),
+        await run('--from-node', dir, '--store', objects, '--dir', path.join(root, `to-${to}`), '--at', String(to)),
       ).toContain(`digest ${log.digests[to]}`);
     }
     fs.renameSync(objects, path.join(dir, 'objects'));
@@ -236,7 +227,7 @@ describe('a surviving data directory', () => {
       return own;
     });
     await stoppedNode(dir, [...log.entries.slice(0, parted), ...stale], parted);
-    const output = await run('--from-node', dir, '--from', objects, '--dir', path.join(root, 'new'));
+    const output = await run('--from-node', dir, '--store', objects, '--dir', path.join(root, 'new'));
     expect(output).toMatch(/differs from the archive at entry \d+: its entries from there on were never committed/);
     expect(output).toContain(`digest ${log.digests[ended]}`);
   });

@@ -38,8 +38,3 @@ test('a host that would break a reply is not taken, from an operator or from a p
   expect(announced?.ip).toBe('a');
   expect([isAnnounced(announced), isAnnounced({ ...announced, ip: 'a\r\n' })]).toEqual([true, false]);
 });
-
-test('a file with a value that earlier releases ignored still loads', () => {
-  const { passedOver } = loadConfig(new MemoryFiles({ '/h.conf': 'cluster-announce-port $PORT\n' }), '/h.conf', []);
-  expect(passedOver).toEqual(['cluster-announce-port']);
-});

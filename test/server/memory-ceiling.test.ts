@@ -255,7 +255,7 @@ describe('a standby', () => {
     ['behind the changes', '64mb'],
     ['before a copy', '1mb'],
   ])('a standby that is too small stays %s with its data, and goes on with more memory', async (_where, backlog) => {
-    const { regions, a, b } = await pair('--follow-backlog-bytes', backlog);
+    const { regions, a, b } = await pair('--standby-backlog-bytes', backlog);
     b.ask('CONFIG SET memory-limit 16mb');
     regions.cut(a);
     for (let i = 0; i < 60; i++) a.ask(['SET', `k${i}`, LARGE]);

@@ -75,7 +75,7 @@ export async function keyOrderOf([verb, ...args]: readonly string[], nowMs: numb
 
 /** A node's configuration names both the node and the store. --to and --store take its place for one of them. */
 async function takePlaces(args: string[], verb: string): Promise<Pick<KeyOrder, 'node' | 'store'>> {
-  const store = ['store', 'from', 'key-file', 'cluster', 'cluster-name', 'shard'].flatMap((name) => {
+  const store = ['store', 'key-file', 'cluster', 'cluster-name', 'shard'].flatMap((name) => {
     const value = takeOption(args, name);
     return value === undefined ? [] : [`--${name}`, value];
   });
@@ -86,7 +86,7 @@ async function takePlaces(args: string[], verb: string): Promise<Pick<KeyOrder, 
   if (file !== undefined && !hasOption(args, 'config')) args.splice(alone, 0, '--config');
   const node = await takeTarget(args);
   if (args[0] !== undefined) throw wrong(`key ${verb} does not accept '${args[0]}' here; see holdfast key --help`);
-  if (hasOption(store, 'store') || hasOption(store, 'from')) return { node, store };
+  if (hasOption(store, 'store')) return { node, store };
   if (file !== undefined) return { node, store: [file, ...store] };
   if (environmentConfig() === undefined) throw wrong(`key ${verb} needs --store URL, or a node's configuration file`);
   return { node, store };

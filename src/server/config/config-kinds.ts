@@ -35,8 +35,6 @@ export interface Directive<T> {
   /** Lines of the file add up instead of replacing each other. */
   readonly accumulates: boolean;
   readonly aliases: readonly string[];
-  /** Alias that was the directive's only name in earlier releases. */
-  readonly formerName?: string;
   readonly docs: string;
   readonly expected: string;
   /** `before`: the value so far, for directives that add to it or change a part. */
@@ -74,7 +72,6 @@ export interface Options {
   readonly sensitive?: boolean;
   readonly shownAsInRedis?: boolean;
   readonly aliases?: readonly string[];
-  readonly formerName?: string;
 }
 
 export interface Peer {
@@ -115,7 +112,7 @@ export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): 
     lines: (value) => [[codec.format(value)]],
     ...options,
     ...codec,
-    aliases: [...(options.aliases ?? []), ...(options.formerName === undefined ? [] : [options.formerName])],
+    aliases: options.aliases ?? [],
     defaultValue,
   };
 }

@@ -29,12 +29,11 @@ import {
   directive,
   directiveNamed,
   directiveNamesAndAliases,
-  isFormerName,
   type ConfigMistake,
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
-import { fateOf, isAlsoTaken, wasOnceIgnored } from './redis-directives.ts';
+import { fateOf, isAlsoTaken } from './redis-directives.ts';
 import { relationMistakes } from './relations.ts';
 
 /** CONFIG SET that passed all checks. */
@@ -44,8 +43,6 @@ export interface ConfigChange {
   readonly replicated: ReadonlyArray<readonly [ReplicatedSettingName, SettingValue]>;
   /** Redis's directives without a meaning here, and values that ask for less than Holdfast does. */
   readonly passedOver: ReadonlyArray<readonly [string, string]>;
-  /** Directives that the client called by their former name. */
-  readonly formerlyNamed: readonly DirectiveName[];
 }
 
 export type ConfigListener = (changed: ReadonlySet<DirectiveName>, values: Readonly<ConfigValues>) => void;
@@ -94,8 +91,6 @@ export class Config {
   readonly #given: ReadonlySet<DirectiveName>;
   /** Values that the environment gave, as CONFIG GET shows them. */
   readonly #ofEnvironment: ReadonlyMap<DirectiveName, string>;
-  /** Directives that the operator has called by their former name, at the start or since. */
-  readonly #formerlyNamed: Set<DirectiveName>;
   readonly #listeners: ConfigListener[] = [];
   /** Values for directives without a meaning here, since programs read back what they set. */
   readonly #passedOver: Map<string, string>;
@@ -122,7 +117,6 @@ export class Config {
     this.files = files;
     this.users = loaded.users;
     this.#given = new Set(loaded.sources.keys());
-    this.#formerlyNamed = new Set(loaded.formerlyNamed);
     this.#ofEnvironment = new Map(
       [...loaded.ofEnvironment].map((name) => [name, directive(name).format(loaded.values[name])]),
     );
@@ -245,24 +239,19 @@ export class Config {
 
   /** Checks a whole CONFIG SET before anything changes. A string is the error reply. */
   check(pairs: ReadonlyArray<readonly [string, string]>): ConfigChange | string {
-    const own: Array<readonly [name: DirectiveName, text: string, given: string]> = [];
+    const own: Array<readonly [name: DirectiveName, text: string]> = [];
     const passedOver = new Map<string, string>();
     const named = new Set<string>();
     let refused: string | undefined;
     for (const [given, text] of pairs) {
       const name = directiveNamed(given);
       const lower = given.toLowerCase();
-      // An alias that was once ignored may stand beside its directive, as it could then.
-      const identity = wasOnceIgnored(given) ? lower : (name ?? lower);
+      const identity = name ?? lower;
       if (named.has(identity)) refused ??= failed(given, 'duplicate parameter');
       named.add(identity);
-      if (name !== undefined && wasOnceIgnored(given) && !this.#parse(name, text).ok) {
-        passedOver.set(lower, text);
-        continue;
-      }
       if (name !== undefined) {
         if (!directive(name).runtime && !this.#isInForce(name, text)) refused ??= failed(given, IMMUTABLE);
-        own.push([name, text, given]);
+        own.push([name, text]);
         continue;
       }
       const fate = fateOf(given, [text]);
@@ -275,12 +264,12 @@ export class Config {
     if (refused !== undefined) return refused;
     const local: Partial<ConfigValues> = {};
     const replicated: Array<readonly [ReplicatedSettingName, SettingValue]> = [];
-    for (const [name, text, given] of own) {
+    for (const [name, text] of own) {
       if (!directive(name).runtime) continue;
       const parsed = this.#parse(name, text);
       if (!parsed.ok) {
         if (IMMUTABLE_IN_REDIS.has(name)) return failed(name, `${IMMUTABLE}: ${parsed.error}`);
-        if (!isAlsoTaken(name, [text])) return failed(isFormerName(given) ? given.toLowerCase() : name, parsed.error);
+        if (!isAlsoTaken(name, [text])) return failed(name, parsed.error);
         passedOver.set(name, text);
         continue;
       }
@@ -297,8 +286,7 @@ export class Config {
     const values = { ...this.#values, ...local };
     const mistake = relationMistakes(values, this.hasObjectStore)[0] ?? this.verify(local, values);
     if (mistake !== undefined) return failed(mistake.directive, mistake.problem);
-    const formerlyNamed = own.filter(([, , given]) => isFormerName(given)).map(([name]) => name);
-    return { local, replicated, passedOver: [...passedOver], formerlyNamed };
+    return { local, replicated, passedOver: [...passedOver] };
   }
 
   #parse(name: DirectiveName, text: string): Parsed<unknown> {
@@ -323,10 +311,8 @@ export class Config {
 
   /** Puts the local part of a checked change in force. */
   apply(change: ConfigChange): void {
-    for (const given of this.#passedOver.keys())
-      if (Object.hasOwn(change.local, directiveNamed(given) ?? given)) this.#passedOver.delete(given);
+    for (const given of this.#passedOver.keys()) if (Object.hasOwn(change.local, given)) this.#passedOver.delete(given);
     for (const [name, value] of change.passedOver) this.#passedOver.set(name, value);
-    for (const name of change.formerlyNamed) this.#formerlyNamed.add(name);
     const changed = new Set<DirectiveName>();
     for (const name of DIRECTIVE_NAMES) {
       const { format } = directive(name);
@@ -357,7 +343,6 @@ export class Config {
         this.#file,
         (name) => (name === 'log-disk-bytes-max' && isFollowed ? directive(name).defaultValue : this.#current(name)),
         new Set(untouched),
-        this.#formerlyNamed,
       );
       if (!keepsPassword && !this.#ofEnvironment.has('requirepass')) this.#startingPassword = this.#values.requirepass;
       return undefined;

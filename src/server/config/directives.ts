@@ -35,10 +35,9 @@ export function directiveNamed(name: string): DirectiveName | undefined {
   return byName.get(name.toLowerCase());
 }
 
-/** Returns whether this is a name that a directive had in earlier releases. */
-export function isFormerName(given: string): boolean {
-  const name = directiveNamed(given);
-  return name !== undefined && directive(name).formerName === given.toLowerCase();
+/** Returns the directive that has replaced one of the names `follow-…`, which are refused. */
+export function successorOf(given: string): DirectiveName | undefined {
+  return /^follow-/i.test(given) ? directiveNamed(given.replace(/^follow-/i, 'standby-')) : undefined;
 }
 
 export function* directiveNamesAndAliases(): Iterable<readonly [string, DirectiveName]> {

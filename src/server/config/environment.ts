@@ -2,11 +2,11 @@
 // with the value of X, unless x-file is a directive itself.
 //
 // What must hold:
-// - Other programs set variables with our prefix too, so an unknown name is never an error.
+// - Other programs set variables with our prefix too, so an unknown name is no error, unless a directive once had it.
 // - No text from here shows a value: it may be a secret.
 import { errorText } from '../../base/errors.ts';
 import { fileText, LINE_END, strayByte } from './config-text.ts';
-import { directiveNamed } from './directives.ts';
+import { directiveNamed, successorOf } from './directives.ts';
 import { fateOf } from './redis-directives.ts';
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -110,7 +110,9 @@ export function directivesIn(variables: Variables, read: Read): EnvironmentDirec
     const isFromFile = !isKnown(whole) && whole.endsWith(FILE_SUFFIX);
     const name = isFromFile ? whole.slice(0, -FILE_SUFFIX.length) : whole;
     if (!isKnown(name)) {
-      unknown.push(variable);
+      const successor = successorOf(name);
+      if (successor === undefined) unknown.push(variable);
+      else mistakes.push(`${variable}: rename it to ${variableOf(isFromFile ? successor + FILE_SUFFIX : successor)}`);
       continue;
     }
     const canonical = directiveNamed(name) ?? name;

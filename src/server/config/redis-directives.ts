@@ -123,31 +123,6 @@ const ALSO_TAKEN: Readonly<Partial<Record<DirectiveName, RegExp>>> = {
   supervised: /^auto$/,
 };
 
-/** Names that earlier releases ignored whatever their value. A value that does not parse is still ignored. */
-const ONCE_IGNORED: ReadonlySet<string> = new Set([
-  'availability-zone',
-  'cluster-announce-hostname',
-  'cluster-announce-ip',
-  'cluster-announce-port',
-  'cluster-announce-tls-port',
-  'cluster-preferred-endpoint-type',
-  'cluster-slot-stats-enabled',
-  'commandlog-execution-slower-than',
-  'commandlog-large-reply-max-len',
-  'commandlog-large-request-max-len',
-  'commandlog-reply-larger-than',
-  'commandlog-request-larger-than',
-  'commandlog-slow-execution-max-len',
-  'replica-announce-ip',
-  'replica-announce-port',
-  'set-max-listpack-entries',
-  'set-max-listpack-value',
-  'slave-announce-ip',
-  'slave-announce-port',
-]);
-
-export const wasOnceIgnored = (given: string): boolean => ONCE_IGNORED.has(given.toLowerCase());
-
 export type Fate = { readonly kind: 'passed over' | 'unknown' } | { readonly kind: 'refused'; readonly why: string };
 
 /** Names of Redis's directives that Holdfast lacks, and that a file may have all the same. */

@@ -242,17 +242,6 @@ test('SLOT-STATS orders by the memory of the keys, and shows it only then', () =
   expect(ask('CLUSTER', 'SLOT-STATS', 'ORDERBY', 'key-count', 'LIMIT', 1)).toEqual([[a, ['key-count', 2]]]);
 });
 
-test('directives that were once ignored still take every value, and may stand beside their other name', () => {
-  const client = new Client(
-    ManualNode.leader('--commandlog-reply-larger-than', '1mb', '--cluster-slot-stats-enabled', 'x', 'y'),
-  );
-  expect(client.one('CONFIG', 'SET', 'commandlog-execution-slower-than', 'x')).toBe('+OK\r\n');
-  expect(client.one('CONFIG', 'GET', 'slowlog-log-slower-than')).toContain('\r\n10000\r\n');
-  expect(client.one('CONFIG', 'SET', 'slowlog-log-slower-than', 'x')).toMatch(/^-ERR/);
-  expect(client.one('CONFIG', 'SET', 'slowlog-max-len', 5, 'commandlog-slow-execution-max-len', 5)).toBe('+OK\r\n');
-  expect(client.one('CONFIG', 'SET', 'slowlog-max-len', 5, 'slowlog-max-len', 5)).toContain('duplicate parameter');
-});
-
 test('HOTKEYS ends after its duration, samples, cuts long names, and leaves nothing timed', () => {
   const node = ManualNode.leader();
   const client = new Client(node);

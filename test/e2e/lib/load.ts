@@ -176,14 +176,17 @@ export class Load {
   unknown = 0;
 
   /** Runs `lanesPerWriter` concurrent writes on each of `writersPerNode` connections to each node. */
-  constructor(nodes: readonly TestNode[], { writersPerNode = 2, lanesPerWriter = 6, valueBytes = 0 } = {}) {
+  constructor(
+    nodes: readonly TestNode[],
+    { writersPerNode = 2, lanesPerWriter = 6, valueBytes = 0, keyPrefix = '' } = {},
+  ) {
     this.padding = valueBytes === 0 ? '' : `:${'x'.repeat(valueBytes)}`;
     const kinds: readonly LaneKind[] = ['unique', 'register', 'counter'];
     this.#writers = nodes.flatMap((node) =>
       Array.from({ length: writersPerNode }, (_, w) => {
         const lanes = Array.from(
           { length: lanesPerWriter },
-          (_lane, i) => new Lane(`${node.name}w${w}l${i}`, kinds[i % kinds.length] ?? 'unique'),
+          (_lane, i) => new Lane(`${keyPrefix}${node.name}w${w}l${i}`, kinds[i % kinds.length] ?? 'unique'),
         );
         return new Writer(this, node, lanes);
       }),

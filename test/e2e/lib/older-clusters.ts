@@ -170,7 +170,7 @@ export async function makeOlderPair(commit: string, kind: Kind): Promise<void> {
   await write(first, TAGS.stays);
   if (kind === 'standby') {
     await storeItem(first, 'copied');
-    await operate(nodes, 'follow', addressOf(first), '--to', addressOf(second));
+    await operate(nodes, 'standby', addressOf(first), '--to', addressOf(second));
   } else {
     await write(first, TAGS.moved);
     await write(second, TAGS.second);

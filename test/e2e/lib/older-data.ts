@@ -2,15 +2,16 @@
 // `makeOlderData` creates them.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
+import { connect } from 'node:net';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { expect } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { RARE, WRITES } from '../../snapshots/any-command.ts';
-import { dumpOf, startCluster } from './cluster.ts';
+import { type Cluster, dumpOf, startCluster } from './cluster.ts';
 import { runHoldfast, type TestNode } from './node-process.ts';
 import { olderBuild } from './older-build.ts';
-import type { RespClient } from './resp.ts';
+import { encodeCommand, type RespClient } from './resp.ts';
 import { until } from './until.ts';
 
 type Command = readonly (string | number)[];
@@ -26,27 +27,45 @@ export interface OlderData {
 
 const FIXTURES = fileURLToPath(new URL('../fixtures/', import.meta.url));
 const SUFFIX = '.tar.gz';
-const archiveOf = (commit: string): string => path.join(FIXTURES, commit + SUFFIX);
+const archiveOf = (name: string): string => path.join(FIXTURES, name + SUFFIX);
+/** Marks the data of a cluster with `reply-forms redis-8` and `admin-scope cluster`. The others have redis-7 and node. */
+export const REDIS_8_SUFFIX = '-redis-8';
 
-/** The commits whose data are kept. */
-export const keptCommits = (): string[] =>
+export const settingsOf = (name: string): Readonly<Record<string, string>> =>
+  name.endsWith(REDIS_8_SUFFIX)
+    ? { 'reply-forms': 'redis-8', 'admin-scope': 'cluster' }
+    : { 'reply-forms': 'redis-7', 'admin-scope': 'node' };
+
+/** Returns the names of the fixtures: a commit, which may be followed by `REDIS_8_SUFFIX`. */
+export const keptData = (): string[] =>
   fs
     .readdirSync(FIXTURES)
     .filter((name) => name.endsWith(SUFFIX))
     .map((name) => name.slice(0, -SUFFIX.length));
 
+/** Puts the files of a fixture into a directory. `name` is its path below the fixtures, without the suffix. */
+export function unpack(name: string, dir: string): void {
+  execFileSync('tar', ['-xzf', archiveOf(name), '-C', dir]);
+}
+
+/** Reads what the writer of an unpacked fixture has noted. */
+export const expectedIn = (dir: string): unknown =>
+  JSON.parse(fs.readFileSync(path.join(dir, 'expected.json'), 'utf8'));
+
 /** Puts `n1`, the data directory, and `objects`, the object store, into a directory. */
-export function unpackOlderData(commit: string, dir: string): OlderData {
-  execFileSync('tar', ['-xzf', archiveOf(commit), '-C', dir]);
-  return JSON.parse(fs.readFileSync(path.join(dir, 'expected.json'), 'utf8')) as OlderData;
+export function unpackOlderData(name: string, dir: string): OlderData {
+  unpack(name, dir);
+  return expectedIn(dir) as OlderData;
 }
 
 /** The year 2100. */
 const FAR_MS = 4_102_444_800_000;
 /** Databases for random commands. The known items are in the databases after these. */
 const ANY_DATABASES = 3;
-const ANY_COMMANDS = 2500;
+const ANY_COMMANDS = 800;
 const EVICTED_DATABASE = 14;
+/** Script whose stored value depends on `reply-forms`. */
+const SET_PRICE = "redis.call('SET', KEYS[1], 19.99)";
 /** Matches blocking commands, which would block the only client on an empty key. */
 const BLOCKING = /^b[lrz]/;
 
@@ -137,6 +156,25 @@ const items: readonly Item[] = [
   },
 ];
 
+const dumpLineOf = ({ db, key, value, deadlineMs = -1 }: Item): [string, string] => [
+  `${db}/${key}`,
+  `${deadlineMs} ${typeof value === 'string' ? value : JSON.stringify(value)}`,
+];
+
+/** The last write to this key, which comes after the snapshot, is the middle moment of every fixture. */
+export const MIDDLE_KEY = 'number:31';
+
+/** Returns a part of the dump at the middle moment. It has keys that were changed just before, and just after. */
+export function middleDump(): Record<string, string> {
+  const middle = items.findIndex(({ key }) => key === MIDDLE_KEY);
+  const known = items.flatMap((item, i) => {
+    if (i <= middle || (item.afterSnapshot ?? []).length === 0) return item;
+    const [name, value] = item.beforeSnapshot[0] ?? [];
+    return name === 'SET' ? { ...item, value: String(value) } : [];
+  });
+  return Object.fromEntries(known.map(dumpLineOf));
+}
+
 async function write(client: RespClient, part: 'beforeSnapshot' | 'afterSnapshot'): Promise<void> {
   for (const item of items) {
     await client.ask('SELECT', item.db);
@@ -181,12 +219,11 @@ async function keepForLong(client: RespClient): Promise<void> {
   }
 }
 
-/** Extends the TTLs of a hash's fields. Builds before machine version 3 have none, and answer with an error. */
+/** Extends the TTLs of a hash's fields. */
 async function keepFieldsForLong(client: RespClient, key: string): Promise<void> {
   const fields = (await client.ask('HKEYS', key)) as readonly string[];
   if (fields.length === 0) return;
-  const timesLeft = await client.send('HPTTL', key, 'FIELDS', fields.length, ...fields);
-  if (!Array.isArray(timesLeft)) return;
+  const timesLeft = (await client.ask('HPTTL', key, 'FIELDS', fields.length, ...fields)) as readonly number[];
   const limited = fields.filter((_, i) => Number(timesLeft[i]) > 0);
   if (limited.length > 0) await client.ask('HPEXPIREAT', key, FAR_MS, 'FIELDS', limited.length, ...limited);
 }
@@ -216,53 +253,92 @@ async function fill(node: TestNode): Promise<void> {
     await client.ask('CONFIG', 'SET', 'zset-max-listpack-entries', 100);
     await writeAnything(client, random, true);
     await write(client, 'beforeSnapshot');
-    // Builds before machine version 5 refuse this.
-    await client.send('HOLDFAST', 'ONCE', `${Date.now()}-kept`, 'INCR', 'counted once');
+    await client.ask('HOLDFAST', 'ONCE', `${Date.now()}-kept`, 'INCR', 'counted once');
+    await client.ask('EVAL', SET_PRICE, 1, 'price before');
     await client.ask('SAVE');
     await write(client, 'afterSnapshot');
+    await client.ask('EVAL', SET_PRICE, 1, 'price after');
     await writeAnything(client, random, false);
     await keepForLong(client);
   });
 }
 
-/**
- * Recreates a commit's fixture: runs one node of that build, fills it with a snapshot half-way, and stops it once
- * everything is in the object store.
- */
-export async function makeOlderData(commit: string): Promise<void> {
+/** Starts one node of a commit's build, with `objects` as its object store. */
+async function startOlder(commit: string, directives: readonly string[]): Promise<Cluster> {
   const main = olderBuild(commit);
   if (main === undefined) throw new Error(`the git history has no ${commit}`);
   const cluster = await startCluster({
     nodes: 1,
     cold: true,
-    directives: ['--enable-debug-command', 'yes', '--archive-interval-seconds', '1'],
+    directives: ['--enable-debug-command', 'yes', '--archive-interval-seconds', '1', ...directives],
   });
-  const store = path.join(cluster.dir, 'objects');
+  const places = ['--object-store', path.join(cluster.dir, 'objects'), '--unixsocket', path.join(cluster.dir, 'sock')];
   const node = cluster.node(0);
   node.main = main;
-  await node.init('--object-store', store);
-  node.start('--object-store', store);
+  await node.init(...places);
+  node.start(...places);
   await node.waitReady();
-  await fill(node);
-  const index = await node.appliedIndex();
-  const dump = Object.fromEntries(await dumpOf(node));
-  for (const { db, key, value, deadlineMs = -1 } of items) {
-    expect(dump[`${db}/${key}`], key).toBe(
-      `${deadlineMs} ${typeof value === 'string' ? value : JSON.stringify(value)}`,
-    );
-  }
-  const expected: OlderData = { index, digest: String(await node.ask('DEBUG', 'DIGEST')), dump };
+  return cluster;
+}
+
+async function untilArchived(cluster: Cluster, index: number): Promise<void> {
+  const list = ['snapshot', 'list', '--store', path.join(cluster.dir, 'objects')];
   await until(
     'all of the log to be archived',
     async () => {
-      const { output } = await runHoldfast(['snapshot', 'list', '--from', store], undefined, main);
+      const { output } = await runHoldfast(list, undefined, cluster.node(0).main);
       return Number(/every entry from \d+ to (\d+) /.exec(output)?.[1]) >= index;
     },
     { everyMs: 1000 },
   );
+}
+
+/**
+ * Recreates a fixture: runs one node of its commit, fills it with a snapshot half-way, and stops it once everything is
+ * in the object store.
+ */
+export async function makeOlderData(name: string): Promise<void> {
+  const settings = Object.entries(settingsOf(name)).flatMap(([directive, value]) => [`--${directive}`, value]);
+  const cluster = await startOlder(name.replace(REDIS_8_SUFFIX, ''), settings);
+  const node = cluster.node(0);
+  await fill(node);
+  const index = await node.appliedIndex();
+  const dump = Object.fromEntries(await dumpOf(node));
+  expect(dump).toMatchObject(Object.fromEntries(items.map(dumpLineOf)));
+  const expected: OlderData = { index, digest: String(await node.ask('DEBUG', 'DIGEST')), dump };
+  await untilArchived(cluster, index);
   expect(await node.stop()).toEqual({ code: 0, signal: null });
   fs.writeFileSync(path.join(cluster.dir, 'expected.json'), JSON.stringify(expected, undefined, 1));
-  pack(cluster.dir, ['n1', 'objects', 'expected.json'], archiveOf(commit));
+  pack(cluster.dir, ['n1', 'objects', 'expected.json'], archiveOf(name));
+}
+
+/** Elements of two queues. The first is too long for a socket's buffer, so a client that does not read never has it. */
+export const JOBS = ['j'.repeat(1_000_000), 'second'] as const;
+
+/**
+ * Recreates the fixture of a node that was killed with two kept pops: one in the snapshot, from the list `queue:list`,
+ * and one after it, from the sorted set `queue:zset`.
+ */
+export async function makeKeptPops(commit: string): Promise<void> {
+  const cluster = await startOlder(commit, ['--reliable-pops', 'queue:*']);
+  const node = cluster.node(0);
+  const popUnread = async (command: readonly string[], kept: string): Promise<void> => {
+    const socket = connect(path.join(cluster.dir, 'sock')).pause();
+    onTestFinished(() => void socket.destroy());
+    socket.write(encodeCommand(command));
+    await until('the pop', async () => (await node.info('stats')).get('kept_pops') === kept);
+  };
+  await node.ask('RPUSH', 'queue:list', ...JOBS);
+  await node.ask('ZADD', 'queue:zset', 1, JOBS[0], 2, JOBS[1]);
+  await popUnread(['LPOP', 'queue:list'], '1');
+  await node.save();
+  await popUnread(['ZPOPMIN', 'queue:zset'], '2');
+  const index = await node.appliedIndex();
+  await untilArchived(cluster, index);
+  expect((await node.info('stats')).get('kept_pops')).toBe('2');
+  await node.kill9();
+  fs.writeFileSync(path.join(cluster.dir, 'expected.json'), JSON.stringify({ index }));
+  pack(cluster.dir, ['n1', 'objects', 'expected.json'], archiveOf(`kept-pops/${commit}`));
 }
 
 /** Packs these files and folders of `dir` into a fixture. */

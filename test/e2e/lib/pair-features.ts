@@ -77,12 +77,12 @@ function standby(world: World): Feature {
     Promise.all(world.clusters.map(async (each) => (await each.node(0).info('following')).get('follow_role')));
   let wanted = ['primary', 'follower'];
   return {
-    directives: () => ['--follow-user', 'region', '--follow-password', 'of-the-region'],
+    directives: () => ['--standby-user', 'region', '--standby-password', 'of-the-region'],
     async begin() {
       const [primary, other] = [world.cluster(0).node(0), world.cluster(1).node(0)];
       const rights = ['+holdfast|following', '+holdfast|pull', '+holdfast|link'];
       await primary.ask('ACL', 'SETUSER', 'region', 'on', '>of-the-region', ...rights);
-      await world.run('follow', addressOf(primary), ...world.to(other));
+      await world.run('standby', addressOf(primary), ...world.to(other));
     },
     async change() {
       expect(await world.run('promote', ...world.to(world.cluster(1).node(0)))).toContain('Nothing was lost');
@@ -442,7 +442,7 @@ function restore(world: World): Feature {
         const shard = `s${place + 1}`;
         const what = isSharded
           ? ['shards', 'restore', backupFile, '--shard', shard]
-          : ['restore', '--cluster', String(before[0]), '--to-time', new Date().toISOString()];
+          : ['restore', '--cluster', String(before[0]), '--at', new Date().toISOString()];
         const made = path.join(world.dir, `restored-${shard}`);
         await world.run(...what, '--dir', made, '--nodes', String(nodes.length), ...world.storeOptions);
         for (const { dir, name } of nodes) {

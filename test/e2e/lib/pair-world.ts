@@ -51,7 +51,7 @@ export class World {
   /** Arguments of AUTH for the application's clients. */
   login: readonly string[] = [PASSWORD];
   /** Options that let a command read the object store. */
-  readonly storeOptions = ['--from', path.join(this.dir, 'objects')];
+  readonly storeOptions = ['--store', path.join(this.dir, 'objects')];
   readonly #made: Cluster[] = [];
   #turn = 0;
 

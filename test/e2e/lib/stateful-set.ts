@@ -26,8 +26,6 @@ export class StatefulSet {
   /** Number of pods in `peers`, and further directives, for the pods that start from now on. */
   replicas: number;
   directives: (pod: number) => readonly string[] = () => ['--object-store', ''];
-  /** Main module of another build, for the pods that start from now on. */
-  main: string | undefined;
 
   private constructor(replicas: number, firstPort: number) {
     this.replicas = replicas;
@@ -91,7 +89,7 @@ export class StatefulSet {
   }
 
   #run(pod: number, args: readonly string[]): void {
-    const process = new HoldfastProcess(args, this.main === undefined ? {} : { main: this.main });
+    const process = new HoldfastProcess(args);
     this.#running.set(pod, process);
     this.#processes.push([pod, process]);
     void process.exited.then(({ code }) => {

@@ -35,8 +35,7 @@ async function startComparison(isSpread: boolean): Promise<Comparison> {
   onTestFinished(() => oracle.stop());
   oracle.close();
   const cluster = await startCluster({ directives: ['--election-timeout-ms', '2000'] });
-  if (process.env['HOLDFAST_DIST'] === undefined)
-    expect((await cluster.node(0).info('stats')).has(MISSED_CATCH_UPS), MISSED_CATCH_UPS).toBe(true);
+  expect((await cluster.node(0).info('stats')).has(MISSED_CATCH_UPS), MISSED_CATCH_UPS).toBe(true);
   const ports = cluster.nodes.map((node) => node.port);
   const [redis, holdfast] = [new Server([oracle.port], false), new Server(ports, isSpread)];
   onTestFinished(() => [redis, holdfast].forEach((server) => server.close()));

@@ -1,7 +1,6 @@
 // CONFIG SET requirepass on a cluster, which is one server to its clients.
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
-import { olderBuild, VERSION_12_COMMIT } from '../lib/older-build.ts';
 import { ErrorReply, type Reply, RespClient } from '../lib/resp.ts';
 import { StatefulSet } from '../lib/stateful-set.ts';
 import { until } from '../lib/until.ts';
@@ -70,17 +69,4 @@ test('a single node without a cluster-secret saves and migrates after a restart'
   expect(await sendWith(set, 0, 'old', 'PING')).toBe('WRONGPASS');
   await answers(set, 0, 'new', 'SAVE', /^OK$/);
   await answers(set, 0, 'new', `MIGRATE 127.0.0.1 ${set.port(0)} k 1 20000 REPLACE AUTH new`, /^OK$/);
-});
-
-test('a snapshotter logs in at members of an older release by the password', { tags: ['long'] }, async (context) => {
-  const set = await StatefulSet.make(3);
-  const store = ['--object-store', fs.mkdtempSync(`${set.dir}/bucket`)];
-  set.directives = (pod) => ['--requirepass', 'old', ...store, '--snapshotter', pod === 2 ? 'yes' : 'no'];
-  set.start(2);
-  set.main = olderBuild(VERSION_12_COMMIT);
-  if (set.main === undefined) context.skip(`the git history has no ${VERSION_12_COMMIT}`);
-  set.start(0, 1);
-  await set.voting(0, 1, 2);
-  await answers(set, 0, 'old', 'SET k 1', /^OK$/);
-  await answers(set, 0, 'old', 'SAVE', /^OK$/);
 });

@@ -51,7 +51,7 @@ interface Outage {
 
 /** Returns a pair whose standby has missed more than the backlog holds, and can reach its primary again. */
 async function afterOutage(maxmemory = 0): Promise<Outage> {
-  const { regions, a, b } = await pair('--follow-backlog-bytes', '1mb');
+  const { regions, a, b } = await pair('--standby-backlog-bytes', '1mb');
   const once = (id: string): string => `HOLDFAST ONCE ${a.node.machine.timeMs}-${id} INCR n`;
   const early = once('early');
   a.ask(early);

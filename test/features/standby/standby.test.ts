@@ -184,7 +184,7 @@ describe('a standby', () => {
 
 describe('a new copy', () => {
   test('is loaded when the backlog has moved on, and without memory for both no key is served until it is whole', async () => {
-    const { regions, a, b } = await pair('--follow-backlog-bytes', '1mb');
+    const { regions, a, b } = await pair('--standby-backlog-bytes', '1mb');
     a.ask('CONFIG SET maxmemory 1');
     await regions.caughtUp(b, a);
     regions.cut(a);

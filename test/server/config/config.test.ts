@@ -134,7 +134,7 @@ describe('CONFIG GET', () => {
     expect(Object.keys(get('*'))).toEqual(
       [...directiveNamesAndAliases()]
         .map(([name]) => name)
-        .filter((name) => !['cluster-secret', 'standby-password', 'follow-password'].includes(name))
+        .filter((name) => !['cluster-secret', 'standby-password'].includes(name))
         .filter((name) => !['cluster-secret-previous', 'failpoint', 'tier-cools-all'].includes(name)),
     );
     expect(get('failpoint')).toEqual({ failpoint: 'x 1' });
@@ -170,7 +170,6 @@ describe('maxmemory and its policy', () => {
       local: { maxmemory: 5, 'maxmemory-policy': 'volatile-ttl' },
       replicated: [],
       passedOver: [],
-      formerlyNamed: [],
     });
   });
 
@@ -196,7 +195,6 @@ describe('maxmemory and its policy', () => {
         ['maxmemory-samples', 9],
       ],
       passedOver: [],
-      formerlyNamed: [],
     });
     settings['maxmemory-policy'] = 4;
     expect(config.get(['maxmemory-policy'])).toEqual([['maxmemory-policy', 'volatile-ttl']]);
@@ -233,7 +231,6 @@ describe('CONFIG SET', () => {
         ['list-max-listpack-size', -5],
       ],
       passedOver: [],
-      formerlyNamed: [],
     });
     expect(config.values.maxmemory).toBe(0);
   });

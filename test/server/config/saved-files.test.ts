@@ -38,7 +38,7 @@ describe.each<[string, string, readonly string[]]>([
   test('CONFIG REWRITE replaces a line in its place', () => {
     const files = new MemoryFiles({ '/h.conf': saved('# a node', 'timeout 7', 'requirepass pw') });
     const config = new Config(loadConfig(files, '/h.conf', []), files);
-    config.apply({ local: { timeout: 8 }, replicated: [], passedOver: [], formerlyNamed: [] });
+    config.apply({ local: { timeout: 8 }, replicated: [], passedOver: [] });
     expect(config.rewrite()).toBeUndefined();
     expect(files.textOf('/h.conf').split(ends[0]!)).toEqual(['# a node', 'timeout 8', 'requirepass pw', '']);
   });

@@ -15,7 +15,7 @@ const OWN = SECRETS.filter((name) => !OF_REDIS.includes(name));
 
 test('a directive whose name sounds like a secret is declared one', () => {
   expect(NAMES.filter((name) => /pass(word)?$|secret|auth$/.test(name))).toEqual(SECRETS);
-  expect(OWN).toEqual(expect.arrayContaining(['cluster-secret', 'standby-password', 'follow-password']));
+  expect(OWN).toEqual(expect.arrayContaining(['cluster-secret', 'standby-password']));
 });
 
 test.each(OWN)('CONFIG GET gives %s only by name, to a user with all rights', (name) => {

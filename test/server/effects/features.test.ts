@@ -24,7 +24,7 @@ function changeStreamOf(ask: (command: string) => unknown): () => string[] {
 }
 
 test('a session store with expiring fields keeps its standby', async () => {
-  const { regions, a, b } = await pair('--follow-backlog-bytes', '4mb');
+  const { regions, a, b } = await pair('--standby-backlog-bytes', '4mb');
   a.ask(['HSET', 'sessions', ...fieldsOf(20_000)]);
   await regions.caughtUp(b, a);
   const changes = changeStreamOf((command) => a.ask(command));

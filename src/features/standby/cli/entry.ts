@@ -4,7 +4,6 @@ import { type FeatureCommand, TARGET } from '../../../cli/command.ts';
 export const standbyCli: readonly FeatureCommand[] = [
   {
     name: 'standby',
-    formerName: 'follow',
     help: {
       after: 'snapshotter',
       usage: ['PRIMARY:PORT[,...] --to HOST:PORT [--flush] [--primary-tls] [--user U] [--askpass] [--tls ...]'],
