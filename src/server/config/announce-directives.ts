@@ -27,8 +27,8 @@ export const announceDirectives = {
   ),
   'cluster-announce-tls-port': port('TLS port that goes with cluster-announce-ip. 0: the real one.'),
   'cluster-announce-hostname': host(
-    'Host name of this node in the replies of CLUSTER. Clients are sent to it with cluster-preferred-endpoint-type ' +
-      'hostname.',
+    'Host name of this node in the replies of CLUSTER. If cluster-preferred-endpoint-type is hostname, clients ' +
+      'are sent to it.',
   ),
   'cluster-preferred-endpoint-type': oneOf('ip', ['ip', 'hostname', 'unknown-endpoint'], {
     group: 'network',
