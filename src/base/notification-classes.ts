@@ -41,8 +41,8 @@ export function parseNotificationClasses(text: string): number | undefined {
 
 export function formatNotificationClasses(classes: number): string {
   const hasAll = (classes & ALL) === ALL;
-  // Redis does not print these together with A.
-  const rest = hasAll ? classes & ~ALL & ~maskOf('anoc') : classes;
+  // In Redis, A stands for arrays too.
+  const rest = hasAll ? classes & ~ALL & ~maskOf('a') : classes;
   return (
     (hasAll ? 'A' : '') +
     Array.from(PRINTED_ORDER)

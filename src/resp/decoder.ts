@@ -11,9 +11,8 @@
 // - Memory is at most a constant plus four times the bytes received: an announced length allocates nothing. Once much
 //   of a bulk has arrived, room for the rest is reserved too, which the system backs only as it is written.
 // - After 'error' every later `next` returns 'error'.
-// - As in Redis, the byte after a header's CR and the two bytes after a bulk are skipped unread, and a NUL hides every
-//   line end after it. A command's raw bytes can therefore be parsed again (parseRequestInto), but need not be
-//   canonical.
+// - As in Redis, the byte after a header's CR and the two bytes after a bulk are skipped unread. A command's raw bytes
+//   can therefore be parsed again (parseRequestInto), but need not be canonical.
 import { assert } from '../base/assert.ts';
 import { arbitraryBytes } from '../base/bytes.ts';
 import { MiB } from '../base/limits.ts';
@@ -130,8 +129,6 @@ export class RequestDecoder {
   #lineStart = 0;
   /** True if the line's CR has arrived; one more byte ends the line. */
   #lineEndSeen = false;
-  /** True if a NUL has arrived in this line, whose end then can't be found any more. */
-  #lineHidden = false;
   /** Number of arguments still to come. */
   #missing = 0;
   /** Bytes of the current bulk still to come, including the two after it. */
@@ -252,7 +249,6 @@ export class RequestDecoder {
   #beginLine(): void {
     this.#lineStart = this.#used;
     this.#lineEndSeen = false;
-    this.#lineHidden = false;
   }
 
   /**
@@ -315,6 +311,7 @@ export class RequestDecoder {
   #finishInline(args: Args): boolean {
     let lineEnd = this.#used - 1;
     if (lineEnd > 0 && this.#carry[lineEnd - 1] === CR) lineEnd--;
+    if (this.#carry.subarray(0, lineEnd).includes(0)) return this.#protocolError('embedded NUL byte in inline request');
     const status = rewriteInline(args, this.#carry, lineEnd);
     if (status === InlineStatus.unbalanced) {
       this.#protocolError('unbalanced quotes in request');
@@ -335,19 +332,11 @@ export class RequestDecoder {
     let at = this.#at;
     // The line end may be at most at byte inlineMax.
     const stop = Math.min(this.#end, at + this.#inlineMax + 1 - (this.#used - this.#lineStart));
-    let found = false;
-    if (!this.#lineHidden) {
-      for (; at < stop && !found; at++) {
-        const c = source[at]!;
-        if (c === LF) found = true;
-        else if (c === 0) break;
-      }
-    }
-    if (found) {
-      this.#move(at - this.#at);
+    while (at < stop && source[at] !== LF) at++;
+    if (at < stop) {
+      this.#move(at + 1 - this.#at);
       return true;
     }
-    if (at < stop) this.#lineHidden = true;
     this.#move(stop - this.#at);
     if (this.#used - this.#lineStart > this.#inlineMax) this.#protocolError('too big inline request');
     return false;
@@ -359,11 +348,8 @@ export class RequestDecoder {
     let at = this.#at;
     if (!this.#lineEndSeen) {
       const stop = Math.min(this.#end, at + this.#inlineMax + 1 - (this.#used - this.#lineStart));
-      if (!this.#lineHidden) {
-        while (at < stop && source[at] !== CR && source[at] !== 0) at++;
-      }
-      if (this.#lineHidden || at === stop || source[at] !== CR) {
-        if (at < stop) this.#lineHidden = true;
+      while (at < stop && source[at] !== CR) at++;
+      if (at === stop) {
         this.#move(stop - this.#at);
         if (this.#used - this.#lineStart > this.#inlineMax) this.#protocolError(tooBig);
         return false;

@@ -180,7 +180,8 @@ besideNewer(REDIS_8, 'COMMAND', [], (redis) => {
     for (const name of ['get', 'mget', 'copy', 'watch', 'ping']) {
       const [theirs, ours] = [await redis().one('command', 'info', name), resp3.wire('command', 'info', name)];
       const kinds = (wire: string): string => wire.replace(/^\+.*\r\n/gm, '+\r\n');
-      expect(kinds(ours), name).toBe(kinds(theirs));
+      // Redis gives a set for no subcommands, and an array otherwise. Valkey has mended that.
+      expect(kinds(ours), name).toBe(kinds(theirs).replace(/~0\r\n$/, '*0\r\n'));
     }
     await redis().one('hello', '2');
   });

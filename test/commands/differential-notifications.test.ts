@@ -173,7 +173,8 @@ besideNewer(REDIS_8, 'classes of notifications', [], (oracle) => {
     const node = await OneNode.startAs(AS_REDIS_8);
     onTestFinished(() => node.stop());
     const letters = Array.from({ length: 90 }, (_, i) => String.fromCharCode(33 + i));
-    const calls = [...letters, 'VITSacondmtEKexzhsl$', 'VITSaconmEKA'].flatMap((classes) => [
+    // Redis 8.8.0 does not show n, o and c beside A.
+    const calls = [...letters, 'VITSacondmtEKexzhsl$', 'VITSamEKA'].flatMap((classes) => [
       ['config', 'set', 'notify-keyspace-events', classes],
       ['config', 'get', 'notify-keyspace-events'],
     ]);
@@ -183,6 +184,13 @@ besideNewer(REDIS_8, 'classes of notifications', [], (oracle) => {
 
 test('classes are written as Redis writes them', () => {
   const again = (text: string): string => formatNotificationClasses(parseNotificationClasses(text)!);
-  expect(['', 'KEA', 'AKEnm', 'Kx', 'g$lshzxetdKE', 'Knl'].map(again)).toEqual(['', 'AKE', 'AKEm', 'xK', 'AKE', 'lnK']);
+  expect(['', 'KEA', 'AKEnm', 'Kx', 'g$lshzxetdKE', 'Knl'].map(again)).toEqual([
+    '',
+    'AKE',
+    'AnKEm',
+    'xK',
+    'AKE',
+    'lnK',
+  ]);
   expect(parseNotificationClasses('KEy')).toBe(undefined);
 });

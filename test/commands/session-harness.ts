@@ -245,6 +245,7 @@ export class FakeServer implements ServerApi {
     pull: () => 'GONE',
   });
   readonly tracking = new Tracking<FakeSession>({
+    keyRightsOf: () => undefined,
     client: (id) => this.sessions.find((session) => session.id === id),
     isSubscribed: () => false,
     push: () => undefined,

@@ -197,6 +197,7 @@ describe('the table', () => {
     const reported: string[] = [];
     const table = new Tracking<Fake>(
       {
+        keyRightsOf: () => undefined,
         client: (id) => clients.get(id),
         isSubscribed: () => false,
         push: (_, frame) => reported.push(Buffer.from(frame).toString()),
@@ -213,6 +214,7 @@ describe('the table', () => {
 
   test('does not grow by clients that come, read the same key and go', () => {
     const table = new Tracking<Fake>({
+      keyRightsOf: () => undefined,
       client: (id) => clients.get(id),
       isSubscribed: () => false,
       push: () => undefined,

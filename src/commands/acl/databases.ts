@@ -61,7 +61,7 @@ export function forbiddenDatabaseAt(
       for (let i = 3; i < args.count; i++) {
         if (args.is(i, 'REPLACE')) continue;
         if (!args.is(i, 'DB') || !exists(++i)) break;
-        if (isForbidden(i)) return 0;
+        if (isForbidden(i)) return i;
       }
       break;
   }

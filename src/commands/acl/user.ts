@@ -3,6 +3,7 @@ import { KiB } from '../../base/limits.ts';
 import { sha256Hex } from '../../base/sha.ts';
 import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
+import { globMatchText } from '../common/glob.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
 import { CommandNames } from './command-names.ts';
 import { type Denial, Rights, type Scope, effectiveRules } from './rights.ts';
@@ -95,6 +96,13 @@ export class UserState {
   /** Allows everything. */
   get isFree(): boolean {
     return this.selectors.some((selector) => selector.isFree);
+  }
+
+  /** Returns whether some selector's patterns allow reading the key, whatever its commands are. */
+  mayReadKey(key: string): boolean {
+    return this.selectors.some(
+      ({ hasAllKeys, keys }) => hasAllKeys || keys.some(({ pattern, reads }) => reads && globMatchText(pattern, key)),
+    );
   }
 
   /** Some selector does not allow all databases. */

@@ -173,8 +173,6 @@ function replyInfo(context: CommandContext, command: Named | undefined): void {
   reply.set(keySpecs);
   for (let i = 0; i < keySpecs; i++) replyKeySpec(reply, spec, i);
   const subcommands = [...subcommandsOf(command)];
-  // Redis replies a set if there are none, otherwise an array.
-  if (subcommands.length === 0) return reply.set(0);
   reply.array(subcommands.length);
   for (const sub of subcommands) replyInfo(context, sub);
 }

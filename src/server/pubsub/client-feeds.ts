@@ -87,6 +87,7 @@ export function makePubSub(server: Host, gaps: Gaps): PubSub<SessionView> {
 
 export function makeTracking(server: Host): Tracking<SessionView> {
   return new Tracking<SessionView>({
+    keyRightsOf: ({ account: { state } }) => (state.selectors.some(({ hasAllKeys }) => hasAllKeys) ? undefined : state),
     client: (id) => server.sessions.get(id),
     isSubscribed: (session) => server.pubsub.isSubscribed(session),
     push: (session, frame) => push(server, session, frame),

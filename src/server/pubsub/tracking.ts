@@ -7,6 +7,7 @@
 // - A key leaves the table only after all clients that have read it were notified that it is invalid.
 // - The table is bounded in keys (tracking-table-max-keys) and in bytes, however long the keys are and however many
 //   clients have read them.
+// - A client with prefixes learns only of keys that its user may read.
 // Names of keys are latin1 and without their database, as in Redis.
 import { MiB, TRACKING_TABLE_BYTES_MAX } from '../../base/limits.ts';
 import type { Tracked, TrackingChoice, TrackingApi } from '../../commands/api.ts';
@@ -19,7 +20,14 @@ export interface TrackingSession extends HasModes {
   readonly protocol: 2 | 3;
 }
 
+/** User who may read only some keys. */
+export interface KeyRights {
+  mayReadKey(key: string): boolean;
+}
+
 export interface TrackingHost<S> {
+  /** Returns the same object for all clients of a user; undefined if the user may read all keys. */
+  keyRightsOf(client: S): KeyRights | undefined;
   client(id: number): S | undefined;
   isSubscribed(client: S): boolean;
   push(client: S, frame: Uint8Array): void;
@@ -221,14 +229,18 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
     const { changed, clients } = prefix;
     const keys = [...changed.keys()];
     const authors = new Set(changed.values());
-    const all = new Invalidation(keys);
+    const byRights = new Map<KeyRights | undefined, { keys: string[]; all: Invalidation }>();
     for (const client of clients) {
       const state = this.#states.get(client)!;
+      const readable = byRights.getOrInsertComputed(this.#host.keyRightsOf(client), (rights) => {
+        const allowed = rights === undefined ? keys : keys.filter((key) => rights.mayReadKey(key));
+        return { keys: allowed, all: new Invalidation(allowed) };
+      });
       if (!state.isNoLoop || !authors.has(client.id)) {
-        this.#send(client, state, all);
+        if (readable.keys.length > 0) this.#send(client, state, readable.all);
         continue;
       }
-      const others = keys.filter((key) => changed.get(key) !== client.id);
+      const others = readable.keys.filter((key) => changed.get(key) !== client.id);
       if (others.length > 0) this.#send(client, state, new Invalidation(others));
     }
     changed.clear();

@@ -190,6 +190,11 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       // The owner of a token may learn its fault; someone who guesses passwords may not.
       return by === 'token' ? `WRONGPASS the token is refused: ${reason}` : Errors.wrongPass;
     }
+    // A change of rules looks only at the user's own connections, so each must be allowed all its subscriptions.
+    if (!this.#maySubscribe(found.user, connection)) {
+      this.#auditor.record(session, found.user.name, { event: 'login-failed', by, reason: 'forbidden subscription' });
+      return `NOPERM User ${found.user.name} has no permissions to access a channel of this connection: unsubscribe first`;
+    }
     connection.account = found.user;
     connection.authenticated = true;
     this.#tokens.loggedIn(connection, found.endsMs);
@@ -337,14 +342,18 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       )
     )
       return;
-    const { pubsub, sessions } = this.#server;
-    for (const session of sessions.values()) {
-      if (session.account !== user || !pubsub.isSubscribed(session)) continue;
-      const mayKeep = (['channel', 'pattern', 'shard'] as const).every((kind) =>
-        pubsub.subscriptions(session, kind).every((name) => allowsChannel(allowed, name, kind === 'pattern')),
-      );
-      if (!mayKeep) this.#end(session);
-    }
+    for (const session of this.#server.sessions.values())
+      if (session.account === user && !this.#maySubscribe(user, session)) this.#end(session);
+  }
+
+  /** Returns whether the user has the right to all that the connection has subscribed to. */
+  #maySubscribe({ state: { selectors } }: User, session: SessionView): boolean {
+    const { pubsub } = this.#server;
+    if (!pubsub.isSubscribed(session) || selectors.some(({ hasAllChannels }) => hasAllChannels)) return true;
+    const allowed = selectors.flatMap(({ channels }) => channels);
+    return (['channel', 'pattern', 'shard'] as const).every((kind) =>
+      pubsub.subscriptions(session, kind).every((name) => allowsChannel(allowed, name, kind === 'pattern')),
+    );
   }
 
   /** Ends blocked commands that new rights forbid. Must not run inside apply, where rules may be half changed. */
