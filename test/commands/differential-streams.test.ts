@@ -325,7 +325,8 @@ besideBoth('streams', [], (redis, dialect) => {
     });
     const theirs = await oracle.wire(commands);
     replies.forEach((reply, i) => expectSame(reply, theirs[i]!, seed, commands, i));
-    expect(ours.dirtyTotal, `seed ${seed}: changes counted`).toBe((await oracle.changes()) - changesBefore);
+    // Redis 7.0 also counts a read of pending entries as a change.
+    if (isNew) expect(ours.dirtyTotal, `seed ${seed}: changes counted`).toBe((await oracle.changes()) - changesBefore);
     expect(new DatasetDigest(ours.keyspace).all(), `seed ${seed}: the same data`).toBe(
       parseReply(await oracle.one('DEBUG', 'DIGEST')),
     );
