@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import tseslint from 'typescript-eslint';
 import { plainComments, plainTitles } from './scripts/lint/comment-subject.mjs';
 import { linear } from './scripts/lint/linear.mjs';
+import { versions } from './scripts/lint/versions.mjs';
 
 /** JavaScript in scripts, bench and examples is linted like TypeScript, except for the files this project excludes. */
 const SCRIPTS = './tsconfig.scripts.json';
@@ -77,6 +78,7 @@ export default tseslint.config(
     },
   },
   { files: ['src/**/*.ts'], ...linear },
+  { files: ['src/**/*.ts'], ...versions },
   { files: ['src/**/*.ts'], ...plainComments },
   { files: ['test/**/*.ts'], ...plainTitles },
   {

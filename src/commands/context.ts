@@ -245,10 +245,6 @@ export class CommandContext {
     return this.listener?.effects;
   }
 
-  get machineVersion(): number {
-    return this.old.version;
-  }
-
   /** Replies that were right in Redis 7.0 too are worded as in 8.8 (`reply-forms`). */
   get hasRedis8Forms(): boolean {
     return hasRedis8Forms(this.settings);

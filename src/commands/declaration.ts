@@ -57,16 +57,6 @@ export const NO_KEYS: KeyRange = { first: 0, last: 0, step: 0 };
 export const ONE_KEY: KeyRange = { first: 1, last: 1, step: 1 };
 export const ALL_KEYS: KeyRange = { first: 1, last: -1, step: 1 };
 
-/**
- * Options that came with a later machine version than their command. The gate refuses them until the log has that
- * version. Scripts and old logs pass no gate, so the handler asks `context.old` and keeps its old error.
- */
-export interface LaterOptions {
-  readonly machineVersion: number;
-  /** Returns the name of such an option in the arguments, or undefined. Not called once the log has the version. */
-  readonly find: (args: Args) => string | undefined;
-}
-
 /** Full names of commands, each with a test for the arguments with which another command does its work. */
 export type ActsAs = Readonly<Record<string, (args: Args) => boolean>>;
 
@@ -177,7 +167,6 @@ interface CommandTraits {
   readonly ignoresValues?: true | ((args: Args) => boolean);
   /** Write that is accepted even when the leader's log is full, since it helps to shorten it. */
   readonly essential?: boolean;
-  readonly laterOptions?: LaterOptions;
   /** Read that needs the other members' access clocks of the key at argument 2. */
   readonly asksAccess?: boolean;
   /** Every session command has this, and no other command. */

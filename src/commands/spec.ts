@@ -136,7 +136,6 @@ function specOf(
     popsElements: fields.popsElements,
     ignoresValues: fields.ignoresValues,
     essential: fields.essential,
-    laterOptions: fields.laterOptions,
     asksAccess: fields.asksAccess,
     outsideLog: fields.outsideLog,
     ahead: fields.ahead,

@@ -1,7 +1,6 @@
 // Keyspace notifications, beside redis-server: every command that writes, with all that it can do to a key.
 import { expect, onTestFinished, test } from 'vitest';
 import { REDIS_8 } from '../../scripts/newer-servers.mjs';
-import { QUEUES_MACHINE_VERSION } from '../../src/base/machine-version.ts';
 import { formatNotificationClasses, parseNotificationClasses } from '../../src/base/notification-classes.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { READS, WRITES } from '../snapshots/any-command.ts';
@@ -126,7 +125,7 @@ besideBoth('notifications', ['--databases', '4'], (oracle, dialect) => {
     const redis = new Pair(oracle(), await oracle().connect());
     const holdfast = new Pair(node.connect(), node.connect());
     for (const pair of [redis, holdfast]) await pair.begin(dialect === AS_REDIS_8 ? 'KEAnmocSTIV' : 'KEAnm');
-    const meant = dialect.machineVersion < QUEUES_MACHINE_VERSION ? MEANT_IN_OLDER_LOGS : MEANT;
+    const meant = dialect.machineVersion < 11 ? MEANT_IN_OLDER_LOGS : MEANT;
     const differences: string[] = [];
     for (const script of dialect === AS_REDIS_8 ? [...SCRIPTS, ...NEWER_SCRIPTS] : SCRIPTS) {
       const lines = script.split(/; (?=[a-z])/);

@@ -136,7 +136,7 @@ export class Harness {
     spec.handler(this.context);
     this.dirtyTotal += this.context.dirty;
     // If validate refuses a command, the handler must refuse it with the same text. The reverse need not hold.
-    if (fault !== undefined && this.context.machineVersion >= MACHINE_VERSION)
+    if (fault !== undefined && this.context.old.version >= MACHINE_VERSION)
       expect(this.reply.peek()).toBe(`-${fault}\r\n`);
   }
 

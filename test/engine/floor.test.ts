@@ -4,27 +4,14 @@ import { entryMachineVersion } from '../../src/base/entry.ts';
 import { MACHINE_VERSION, MACHINE_VERSION_FLOOR as FLOOR } from '../../src/base/machine-version.ts';
 import { hasRedis8Forms } from '../../src/base/replicated-settings.ts';
 import { entryOfNobody } from '../../src/engine/batches.ts';
-import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
 import { RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { whyNotReady } from '../../src/server/info/metrics-source.ts';
-import { ManualNode } from '../server/manual-node.ts';
+import type { ManualNode } from '../server/manual-node.ts';
+import { elect, followerOfOldLog } from '../server/old-node.ts';
 import { put } from '../snapshots/twins.ts';
 
-/** Returns a node that follows node 2, and has applied a log of this version with one key. */
-function followerAt(version: number, ...directives: string[]): ManualNode {
-  const node = new ManualNode(...directives);
-  node.othersRun(FLOOR);
-  node.state('follower', 2, 1);
-  const nowMs = node.clock.wallMs();
-  node.commitOther(makeBootstrapEntry({ databases: 16, hashKey: new Uint8Array(16), settings: [] }, nowMs, version));
-  node.commitOther(entryOfNobody(RecordKind.command, (builder) => put(builder, ['SET', 'k', 'old']), version, nowMs));
-  return node;
-}
-
-function elect(node: ManualNode): void {
-  node.state('leader', 1, 2);
-  node.noop();
-}
+const followerAt = (version: number, ...directives: string[]): ManualNode =>
+  followerOfOldLog(version, [['SET', 'k', 'old']], ...directives);
 
 function ask(node: ManualNode, command: string): string {
   const client = node.connect();
@@ -67,6 +54,13 @@ test("a raised log keeps its reply forms and its admin scope, whatever the leade
   expect(hasRedis8Forms(node.machine.settings)).toBe(false);
   expect(ask(node, 'CONFIG GET admin-scope')).toContain('\r\nnode\r\n');
   expect(node.machine.settings['set-max-listpack-entries']).toBe(7);
+});
+
+test('a log without classes of notifications gains those of the configuration, the newest too', () => {
+  const node = followerAt(1, '--notify-keyspace-events', 'KhoS');
+  elect(node);
+  node.commitAll();
+  expect(ask(node, 'CONFIG GET notify-keyspace-events')).toContain('\r\nhoKS\r\n');
 });
 
 test('writes that a peer forwards meanwhile are logged behind the raise', () => {

@@ -4,7 +4,7 @@ import type { MemberVersion } from '../../src/base/interfaces/link.ts';
 import { MACHINE_VERSION_FLOOR as FLOOR } from '../../src/base/machine-version.ts';
 import { noEvents } from '../../src/commands/effects/events.ts';
 import { wholeKeys } from '../../src/commands/effects/propagation.ts';
-import { family, ONE_KEY, type CommandSpec } from '../../src/commands/spec.ts';
+import { family, ONE_KEY } from '../../src/commands/spec.ts';
 import { CommandTable } from '../../src/commands/table.ts';
 import { digestText, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { COMMAND_VERSIONS, lacksCommand } from '../../src/old/arrivals.ts';
@@ -26,13 +26,6 @@ const NEWER = family({ group: 'string' })('newer', {
 (COMMAND_VERSIONS as Map<string, number>).set('newer', MACHINE_VERSION);
 vi.spyOn(CommandTable.prototype, 'isLater').mockImplementation((spec, old) => lacksCommand(old, spec.name, true));
 
-/** Is as old as the log, but its option NEW came with the newest version. */
-const OLDER: CommandSpec = {
-  ...NEWER,
-  name: 'older',
-  laterOptions: { machineVersion: MACHINE_VERSION, find: (args) => (args.is(1, 'NEW') ? 'NEW' : undefined) },
-};
-
 const running = (two: number, three: number): { type: 'versions'; others: MemberVersion[] } => ({
   type: 'versions',
   others: [
@@ -43,7 +36,7 @@ const running = (two: number, three: number): { type: 'versions'; others: Member
 
 /** A leader whose peers ran that when it began the cluster. */
 function leaderAmong(two: number, three: number): ManualNode {
-  ManualNode.moreCommands = [NEWER, OLDER];
+  ManualNode.moreCommands = [NEWER];
   const node = new ManualNode();
   ManualNode.moreCommands = [];
   node.deliver(running(two, three));
@@ -81,26 +74,6 @@ test.each([MACHINE_VERSION, FLOOR])(
     expect(node.machine.version).toBe(version);
   },
 );
-
-test('a later option of an old command is refused with the name of the node that is behind, until that is upgraded', () => {
-  const node = leaderAmong(MACHINE_VERSION, FLOOR);
-  const client = node.connect();
-  const refusal = `-ERR 'older NEW' needs machine version ${MACHINE_VERSION} and the cluster is at ${FLOOR} until every member runs it: node n3 runs version ${FLOOR} and has to be upgraded\r\n`;
-  client.send('OLDER new');
-  expect(client.take()).toBe(refusal);
-  client.send('MULTI');
-  client.send('OLDER new');
-  client.send('DISCARD');
-  expect(client.take()).toBe(`+OK\r\n${refusal}+OK\r\n`);
-  client.send('OLDER old');
-  node.commitAll();
-  expect(client.take()).toBe(`:${FLOOR}\r\n`);
-  node.deliver(running(MACHINE_VERSION, MACHINE_VERSION));
-  node.commitAll();
-  client.send('OLDER new');
-  node.commitAll();
-  expect(client.take()).toBe(`:${MACHINE_VERSION}\r\n`);
-});
 
 test('an older build among the members keeps the log at its version: what needs a newer one is refused, with its name', () => {
   const node = leaderAmong(MACHINE_VERSION, FLOOR);

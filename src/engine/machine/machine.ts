@@ -232,16 +232,16 @@ export class Machine implements MachineHost {
     assert(this.#open === undefined, () => `entry ${index} begins while another is applied`);
     assert(!this.isDropped, () => `entry ${index} begins on a machine that has dropped its data`);
     assert(index === this.appliedIndex + 1, () => `entry ${index} is applied after ${this.appliedIndex}`);
-    if (entryMachineVersion(entry) > MACHINE_VERSION)
-      throw new OperationalError('DATA_DIR', whyTooNew(`entry ${index} of the log`, entryMachineVersion(entry))!);
+    const version = entryMachineVersion(entry);
+    const tooNew = version > this.version ? whyTooNew(`entry ${index} of the log`, version) : undefined;
+    if (tooNew !== undefined) throw new OperationalError('DATA_DIR', tooNew);
     if (timeMs > this.timeMs) this.timeMs = timeMs;
     // Starts watching only now: a restored snapshot is no change.
     this.waiters.watch(this.#keyspace);
     this.keptPops.watch(this.#keyspace);
     this.#keyspace?.beginEntry(index);
-    for (const part of this.parts.all) part.beforeEntry?.(entryMachineVersion(entry));
-    if (entryMachineVersion(entry) !== this.version)
-      this.old = oldAt(Math.max(this.version, entryMachineVersion(entry)));
+    for (const part of this.parts.all) part.beforeEntry?.(version);
+    if (version > this.version) this.old = oldAt(version);
     this.#open = entry;
     this.#openTerm = term;
     this.#openNumber = 0;

@@ -139,14 +139,9 @@ export class CommandGate {
     const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args, engine.machine.settings) : undefined;
     if (elsewhere !== undefined) return elsewhere;
     if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
-    if (table.isLater(spec, engine.machine.old)) {
-      const name = table.fullName(spec);
-      return engine.logVersion.refusal(commandVersion(name, spec.class === 'write'), name);
-    }
-    const later = spec.laterOptions;
-    if (later === undefined || later.machineVersion <= engine.machine.version) return undefined;
-    const option = later.find(args);
-    return option && engine.logVersion.refusal(later.machineVersion, `${table.fullName(spec)} ${option}`);
+    if (!table.isLater(spec, engine.machine.old)) return undefined;
+    const name = table.fullName(spec);
+    return engine.logVersion.refusal(commandVersion(name, spec.class === 'write'), name);
   }
 
   /** Judges writes, and session commands that cause writes. */

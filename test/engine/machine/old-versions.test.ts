@@ -1,6 +1,6 @@
 // Versions for WATCH keep only some bits of the log index. No outcome may depend on when a node has loaded its data.
 import { describe, expect, test } from 'vitest';
-import { AGREEMENT_MACHINE_VERSION, MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
@@ -15,7 +15,7 @@ import { apply, command, machineAt, pass, watchedExec } from './aged-machine.ts'
 
 const [RAN, ABORTED] = ['*1\r\n:1\r\n', '*-1\r\n'];
 const VERSIONS_PER_ENTRY = 2 ** 17;
-const MACHINE_VERSIONS = [1, AGREEMENT_MACHINE_VERSION - 1, MACHINE_VERSION];
+const MACHINE_VERSIONS = [1, 12, MACHINE_VERSION];
 
 const restarted = (machine: Machine): Machine => restored(snapshotOf(machine), undefined, machine.definition);
 
@@ -47,8 +47,8 @@ describe.each(MACHINE_VERSIONS)('at machine version %i', (version) => {
 });
 
 test.each([
-  [AGREEMENT_MACHINE_VERSION - 1, RAN],
-  [AGREEMENT_MACHINE_VERSION, ABORTED],
+  [12, RAN],
+  [13, ABORTED],
 ])('the first record of entry 2^32 changes a watched key: machine version %i answers %j', (version, reply) => {
   const young = machineAt(2 ** 32 - 2, version);
   apply(young, command('SET', 'price', 1));

@@ -1,7 +1,6 @@
 // Documents as Redis 8.8 stores them, and its option FPHA. The scalars are examples from appendix A of RFC 8949.
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { narrowed, shortest, shortFloat } from '../../../src/features/json/machine/floats.ts';
 import { Harness } from '../../commands/harness.ts';
@@ -96,7 +95,7 @@ describe('FPHA', () => {
 });
 
 test('an older log refuses both, as its release did', () => {
-  const node = new Harness({ dialect: { machineVersion: WIDER_SEARCH_MACHINE_VERSION - 1, forms: 'redis-7' } });
+  const node = new Harness({ dialect: { machineVersion: 11, forms: 'redis-7' } });
   expect(node.run('RESTORE', 'k', 0, payloadOf('01'))).toEqual(errorWith('does not have yet'));
   expect(node.run('JSON.SET', 'k', '$', '[1]', 'FPHA', 'FP8')).toEqual(errorWith('syntax'));
 });

@@ -1,12 +1,9 @@
 // Approximate search in cells: what it still promises, when it is used, and how its cells follow the data.
 // Tier: ci
 import { describe, expect, test, vi } from 'vitest';
-import { MACHINE_VERSION, WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Cells } from '../../../src/features/search/server/cells/cells.ts';
 import { VectorField } from '../../../src/features/search/server/index/vector-field.ts';
-import { errorWith } from '../../lib/error-with.ts';
 import { freshSeed } from '../../lib/seeds.ts';
-import { ManualNode } from '../../server/manual-node.ts';
 import { reloaded } from '../slots/manual-shards.ts';
 import { pair } from '../standby/regions.ts';
 import { Asker } from './asker.ts';
@@ -168,17 +165,6 @@ test.each([1, 100, 5000])('an index that is dropped after %i slices of training 
   clock.holdsTurns = false;
   trial.ask('FT.DROPINDEX i');
   expect(trial.approximate().info('search_used_memory')).toBe(emptyBytes);
-});
-
-test('the setting is refused until all members know it', () => {
-  ManualNode.othersVersion = WIDER_SEARCH_MACHINE_VERSION - 1;
-  const asker = new Asker();
-  ManualNode.othersVersion = MACHINE_VERSION;
-  expect(asker.ask('CONFIG SET search-approximate yes')).toEqual(errorWith('version'));
-  asker.node.othersRun(MACHINE_VERSION);
-  asker.node.clock.pass(200);
-  asker.node.commitAll();
-  expect(asker.ask('CONFIG SET search-approximate yes')).toBe('OK');
 });
 
 test('a snapshot and a standby have the setting', async () => {

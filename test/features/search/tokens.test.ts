@@ -1,9 +1,8 @@
 // How texts become tokens, and what searches make of them: separators, languages, scorers and highlights.
 import { describe, expect, test } from 'vitest';
 import { LANGUAGES } from '../../../src/features/search/machine/languages.ts';
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { errorWith } from '../../lib/error-with.ts';
-import { ManualNode } from '../../server/manual-node.ts';
+import { elect, followerOfOldLog } from '../../server/old-node.ts';
 import { after, type Asker, utf8 } from './asker.ts';
 
 const CREATE = 'FT.CREATE i SCHEMA t TEXT';
@@ -33,23 +32,11 @@ test.each(['ΚΟΣ*', '*ΚΟΣ*'])('%s finds both forms of the sigma', (query) =
   expect(asker.keys('i', utf8(query))).toEqual(['a', 'b']);
 });
 
-test('an index of an older machine version keeps its tokens, and new options wait for the upgrade', () => {
-  const node = new ManualNode();
-  node.othersRun(WIDER_SEARCH_MACHINE_VERSION - 1);
-  node.state('leader', 1, 1);
-  node.noop();
+test('an index of an older machine version keeps its tokens', () => {
+  const node = followerOfOldLog(11, [CREATE.split(' '), ['HSET', 'k', 't', TEXT]]);
+  elect(node);
   node.commitAll();
-  const asker = after([CREATE, ['HSET', 'k', 't', TEXT]], node);
-  const later = [
-    'FT.CREATE german LANGUAGE german SCHEMA t TEXT',
-    'FT.ALTER i SCHEMA ADD v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2',
-    'FT.DROP german KEEPDOCS',
-    'FT.AGGREGATE i * WITHCURSOR',
-  ];
-  for (const command of later) expect(asker.ask(command), command).toEqual(errorWith('version'));
-  node.othersRun(WIDER_SEARCH_MACHINE_VERSION);
-  node.commitAll();
-  after([...later, 'FT.CREATE young SCHEMA t TEXT'], node);
+  const asker = after(['FT.CREATE young SCHEMA t TEXT'], node);
   expect([asker.keys('i', 'dash'), asker.keys('i', utf8('word—dash')), asker.keys('young', 'dash')]).toEqual([
     [],
     ['k'],

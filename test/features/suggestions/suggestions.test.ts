@@ -1,7 +1,6 @@
 // The FT.SUG commands: beside replies and a payload that were recorded from RediSearch 1.2.2, and beside a plain list.
 import { expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
-import { WIDER_SEARCH_MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { Harness } from '../../commands/harness.ts';
 import { errorWith } from '../../lib/error-with.ts';
@@ -56,7 +55,7 @@ test.each([
 });
 
 test('no dictionary enters an older log', () => {
-  const node = new Harness({ dialect: { machineVersion: WIDER_SEARCH_MACHINE_VERSION - 1, forms: 'redis-7' } });
+  const node = new Harness({ dialect: { machineVersion: 11, forms: 'redis-7' } });
   expect(node.run('RESTORE', 'd', 0, RECORDED)).toEqual(errorWith('does not have yet'));
   expect(node.run('HOLDFAST', 'PART', 'd', 'id', 0, 'FT.SUGADD', 'a', 1, '')).toEqual(errorWith('does not fit'));
   expect(node.run('EVAL', "return redis.call('FT.SUGADD', 'd', 'a', 1)", 0)).toEqual(errorWith('Unknown'));

@@ -2,7 +2,7 @@
 // same replies, budgets, digests and snapshots. HISTORY_SECONDS runs fresh seeds for so long, and HISTORY_SEED one seed.
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { AGREEMENT_MACHINE_VERSION, MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { WorkBudget } from '../../../src/commands/common/work-budget.ts';
 import { CommandContext } from '../../../src/commands/context.ts';
@@ -162,7 +162,7 @@ describe.runIf(IS_FIXED)('with fixed seeds', () => {
 
   test('the same seeds fail in an older log, whose ranges by member depend on the shape of the tree', () => {
     const seeds = SEEDS.filter((seed) => familyOf(seed).prefix === 'z');
-    const differences = seeds.map((seed) => run(seed, AGREEMENT_MACHINE_VERSION - 1));
+    const differences = seeds.map((seed) => run(seed, 12));
     expect(differences.join()).toMatch(/BYLEX|ZLEXCOUNT/);
   });
 

@@ -135,7 +135,7 @@ function take(context: CommandContext): void {
     scripting: must(context.scripting),
     settings,
     definitions: context.parts.get(DEFINITIONS),
-    version: context.machineVersion,
+    version: context.old.version,
   };
   const text = args.count === 7 ? args.latin1(6) : undefined;
   const isSame = itemText(state, kind, name) === text;

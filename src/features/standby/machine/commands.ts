@@ -187,7 +187,7 @@ function becomeStandby(context: CommandContext): string | undefined {
  * checked.
  */
 function step(context: CommandContext): string | undefined {
-  const { args, logTimeMs, machineVersion, old, settings, users } = context;
+  const { args, logTimeMs, old, settings, users } = context;
   if (!context.isOwnRecord) return 'ERR HOLDFAST STEP is for the nodes themselves';
   const clusterRole = clusterRoleOf(context);
   const ids = old.standbyGetsNoIds ? undefined : onceOf(context).receiving;
@@ -204,7 +204,7 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'SETTINGS')) {
     const sent = pairsFrom(args, 3).map(([name, text]) => [name, settingFromText(name, text)] as const);
     for (const [name, value] of [...IMPLIED_SETTINGS, ...sent])
-      if (isSettingAt(machineVersion, name) && isReplicatedSettingValue(machineVersion, name, value))
+      if (isSettingAt(old.version, name) && isReplicatedSettingValue(old.version, name, value))
         assignSetting(settings, name, value);
     // A longer retention lets the primary accept ids from further ahead.
     if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());

@@ -12,7 +12,7 @@ import { onceOf } from '../../once/machine/records.ts';
 export function applyStaged(context: CommandContext, commands: Uint8Array): string | undefined {
   const { settings } = context;
   const once = onceOf(context);
-  const before = settingNamesAt(context.machineVersion).map((name) => [name, settings[name]] as const);
+  const before = settingNamesAt(context.old.version).map((name) => [name, settings[name]] as const);
   once.isStaging = true;
   try {
     return runStaged(context, commands);

@@ -1,0 +1,3 @@
+import type { Linter } from 'eslint';
+
+export const versions: Linter.Config;
