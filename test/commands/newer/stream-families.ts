@@ -251,6 +251,8 @@ export const REDIS_STREAMS = {
 export const VALKEY_STREAMS = {
   name: 'streams of Valkey 9',
   server: VALKEY_9,
+  // These forms leave out the fields of XINFO STREAM that Valkey lacks.
+  ownOptions: ['--reply-forms', 'redis-7'],
   commands: (random) => {
     const { common } = new StreamCommands(random);
     return () => random.pick(common)();
