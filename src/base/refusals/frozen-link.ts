@@ -11,6 +11,9 @@ export const DISKS_FULL =
   'MISCONF the disks have too little space for this write: it is refused until a snapshot has freed the log, or there is more space; the log of the leader names the members';
 /** Error for OPEN while the receiver's log time is behind the source's. The next entry's time is not. */
 export const TIME_BEHIND = "TRYAGAIN the log's time is being raised";
+export const UNKNOWN_TOPIC = 'ERR unknown topic';
+
+export const isUnknownTopic = (error: string): boolean => error.startsWith(UNKNOWN_TOPIC);
 
 export const UNKNOWN_EFFECT = 'ERR the kind of an effect is one of';
 const SYNTAX = 'ERR syntax error';

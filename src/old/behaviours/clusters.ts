@@ -50,7 +50,7 @@ export const OF_CLUSTERS = {
     last: 15,
     was: "A cluster that takes no writes still takes another shard's users, libraries and settings.",
   },
-  standbyStepKeepsToOneSlot: {
+  standbyKeepsToOneSlot: {
     last: 15,
     was: "A shard judges a standby's step by the slots of its keys, like a client's transaction.",
   },

@@ -104,7 +104,7 @@ export const LOGS: readonly OldLog[] = [
     log.run('HOLDFAST', 'MOVESLOTS', 'b', '0-9');
     own(log, 'HANDOVER', 'SWEEP');
   }),
-  ofShard('a shard that follows a primary', ['standbyTakesShardItems', 'standbyStepKeepsToOneSlot'], (log) => {
+  ofShard('a shard that follows a primary', ['standbyTakesShardItems', 'standbyKeepsToOneSlot'], (log) => {
     own(log, 'HANDOVER', 'IDENTIFY', 'one');
     // One of the two is refused at each version.
     for (const isShard of [true, undefined]) own(log, 'STEP', 'FOLLOW', JSON.stringify({ ...PRIMARY, isShard }));

@@ -50,7 +50,7 @@ export function recordSlotError(
     const spec = table.lookup(args);
     if (spec === undefined) continue;
     // A standby's step has the changes of many slots, and its primary has judged them.
-    if (spec.name === 'step' && context.isOwnRecord && !context.old.standbyStepKeepsToOneSlot) break;
+    if (spec.name === 'step' && context.isOwnRecord && !context.old.standbyKeepsToOneSlot) break;
     error ??= otherDatabaseError(spec, args, context.settings) ?? flushError(ownership, context.old, spec);
     slot = slotOfKeys(spec, args, slot);
   }

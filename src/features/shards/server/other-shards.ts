@@ -15,6 +15,7 @@ import type { Clock } from '../../../base/interfaces/clock.ts';
 import type { Entropy } from '../../../base/interfaces/entropy.ts';
 import type { Logger } from '../../../base/interfaces/logger.ts';
 import { begun, type Job } from '../../../base/job.ts';
+import { isUnknownTopic, UNKNOWN_TOPIC } from '../../../base/refusals/frozen-link.ts';
 import type { SlotRange } from '../../../base/slot-ranges.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import { endpointOf, shownAddress } from '../../../server/announced.ts';
@@ -67,7 +68,6 @@ function* answering(answer: ShardAnswer, args: readonly Buffer[], from: string):
   return typeof given === 'string' ? given : yield* given;
 }
 
-const UNKNOWN_TOPIC = 'ERR unknown topic';
 /** Intervals between reports: normally, and while a shard has just been lost or the first is sought. */
 const REPORT_MS = 1000;
 const SEEKING_MS = 100;
@@ -301,7 +301,7 @@ export class OtherShards implements OtherShardsApi {
     try {
       const shard = yield* this.logins.logIn(connection);
       const reply = yield* askNow(connection, ['HOLDFAST', 'SHARDASK', 'cluster']);
-      if (reply.kind === 'error' && reply.text.startsWith(UNKNOWN_TOPIC))
+      if (reply.kind === 'error' && isUnknownTopic(reply.text))
         throw new OperationalError('PEER', whyClusterTooOld(`shard ${shard}`, undefined)!);
       return { connection, at, shard, id: bulkTextOf(reply, connection.address) };
     } catch (thrown) {
