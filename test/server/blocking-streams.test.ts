@@ -35,7 +35,7 @@ const group = (consumer: string, rest = ''): string =>
   `XREADGROUP GROUP g ${consumer} ${rest} BLOCK 0 STREAMS x >`.replace('  ', ' ');
 
 describe('XREADGROUP', () => {
-  const withNewForms = () => ManualNode.leader('--reply-forms', 'redis-8');
+  const withOldForms = () => ManualNode.leader('--reply-forms', 'redis-7');
 
   function withGroup(node = ManualNode.leader()): ManualNode {
     send(node, node.connect(), 'XGROUP CREATE x g $ MKSTREAM');
@@ -94,8 +94,8 @@ describe('XREADGROUP', () => {
     ...['DEL x', 'RENAME x y', 'FLUSHALL', 'FLUSHDB', 'SWAPDB 0 1', 'PEXPIREAT x 1'].map(
       (command): [string, string[]] => [command, [NO_GROUP, NO_GROUP]],
     ),
-  ])('%s ends the wait: by default, and in the new forms', (command, errors) => {
-    const nodes = [ManualNode.leader(), withNewForms()];
+  ])('%s ends the wait: in the old forms, and in the new', (command, errors) => {
+    const nodes = [withOldForms(), ManualNode.leader()];
     const replies = nodes.map((node) => {
       const [client] = waiting(withGroup(node), group('a'));
       send(node, node.connect(), command);
@@ -105,14 +105,17 @@ describe('XREADGROUP', () => {
     expect(replies).toEqual(errors.map((error) => `-${error}\r\n`));
   });
 
-  test.each([group('a'), 'XREAD BLOCK 0 STREAMS x $'])('%s gets 1000 entries, and in the new forms all', (read) => {
-    const counts = [ManualNode.leader(), withNewForms()].map((node) => {
-      const [client] = waiting(withGroup(node), read);
-      send(node, node.connect(), 'MULTI', ...Array.from({ length: 1001 }, () => 'XADD x * f v'), 'EXEC');
-      return client!.take().split(bulk('f')).length - 1;
-    });
-    expect(counts).toEqual([1000, 1001]);
-  });
+  test.each([group('a'), 'XREAD BLOCK 0 STREAMS x $'])(
+    '%s gets 1000 entries in the old forms, and all in the new',
+    (read) => {
+      const counts = [withOldForms(), ManualNode.leader()].map((node) => {
+        const [client] = waiting(withGroup(node), read);
+        send(node, node.connect(), 'MULTI', ...Array.from({ length: 1001 }, () => 'XADD x * f v'), 'EXEC');
+        return client!.take().split(bulk('f')).length - 1;
+      });
+      expect(counts).toEqual([1000, 1001]);
+    },
+  );
 
   test('a timeout, CLIENT UNBLOCK and what a transaction says', () => {
     const node = withGroup();

@@ -135,14 +135,16 @@ test('a script is checked in the database that it has selected', () => {
   admin.one('ACL', 'SETUSER', 'u', '(db=1 ~* +select +get)');
   const script = `redis.call('SELECT', 1)
     return {redis.acl_check_cmd('GET', 'a') and 1 or 0, redis.acl_check_cmd('DEL', 'a') and 1 or 0, redis.pcall('DEL', 'a')}`;
-  expect(user.one('EVAL', script, 0)).toMatch(/^\*3\r\n:1\r\n:0\r\n-ERR The user executing the script can't run/);
+  expect(user.one('EVAL', script, 0)).toMatch(/^\*3\r\n:1\r\n:0\r\n-ERR ACL failure in script: .*'del'/);
 });
 
 test('the rules survive a snapshot and a file, and users without them show none', () => {
   const { node, admin } = restricted('db=3,1');
   admin.one('ACL', 'SETUSER', 'u', '(resetdbs +get)', '(alldbs +set)');
   const line = 'user u on nopass ~* &* db=1,3 +@all (resetchannels resetdbs -@all +get) (resetchannels -@all +set)';
-  expect(admin.one('ACL', 'LIST')).toContain(`user default on nopass ~* &* +@all\r\n$${line.length}\r\n${line}\r\n`);
+  const listed = admin.one('ACL', 'LIST').replaceAll(' sanitize-payload', '');
+  expect(listed).toContain('user default on nopass ~* &* +@all\r\n');
+  expect(listed).toContain(`\n${line}\r\n`);
   const copy = restored(snapshotOf(node.machine));
   expect(copy.users.find('u')!.line(copy.table)).toBe(line);
   expect(copy.digest()).toEqual(node.machine.digest());

@@ -7,6 +7,9 @@ import { besideNewer, expectSame } from '../beside-redis.ts';
 import { Client, onBothRoles, replyTo, STEPS } from './both-roles.ts';
 import type { Command } from './compare.ts';
 
+/** The other members of a manual node answer no questions. */
+const ONE_NODE = ['--admin-scope', 'node'];
+
 /** Commands that make each connection different. The first connection sends the filters. */
 const SETUPS: Command[][] = [
   [['CLIENT', 'SETNAME', 'me']],
@@ -87,7 +90,7 @@ class Crowd {
 }
 
 besideNewer(VALKEY_9, 'filters of CLIENT LIST and CLIENT KILL', [], (oracle) => {
-  onBothRoles([], async (node, seed) => {
+  onBothRoles(ONE_NODE, async (node, seed) => {
     const random = new Prng(seed);
     await oracle().one('CLIENT', 'KILL', 'SKIPME', 'YES');
     // This connection of the tests must stay, and out of all lists.
@@ -115,7 +118,7 @@ besideNewer(VALKEY_9, 'filters of CLIENT LIST and CLIENT KILL', [], (oracle) => 
 
 besideNewer(REDIS_8, 'filters that both servers have', [], (oracle) => {
   test('their errors', async () => {
-    const ours = new Client(ManualNode.leader());
+    const ours = new Client(ManualNode.leader(...ONE_NODE));
     for (const line of [
       ...['KILL MAXAGE 0', 'KILL MAXAGE -1', 'KILL MAXAGE x', 'KILL MAXAGE 100000', 'KILL MAXAGE 100000 TYPE'],
       ...['KILL ID x', 'KILL ID 0', 'KILL ID 99999 SKIPME x', 'LIST ID 0', 'LIST ID -1', 'LIST ID 99999 x', 'LIST ID'],
@@ -127,7 +130,7 @@ besideNewer(REDIS_8, 'filters that both servers have', [], (oracle) => {
 });
 
 test('MAXAGE and IDLE take the connections that are at least so old or idle', () => {
-  const node = ManualNode.leader();
+  const node = ManualNode.leader(...ONE_NODE);
   const [idle, busy] = [new Client(node), new Client(node)];
   node.clock.pass(5000);
   const young = new Client(node);

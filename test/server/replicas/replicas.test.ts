@@ -68,7 +68,7 @@ test('small commands that wait for the acknowledgement of the file are held in f
 });
 
 test('a replica is shown as one in CLIENT LIST, may not read, and is told that the node is there', () => {
-  const node = ManualNode.leader('--repl-ping-replica-period', '5', '--repl-timeout', '20');
+  const node = ManualNode.leader('--repl-ping-replica-period', '5', '--repl-timeout', '20', '--admin-scope', 'node');
   const replica = connectReplica(node);
   const other = node.connect();
   other.send('CLIENT LIST TYPE replica');

@@ -29,7 +29,7 @@ test('rights are looked at again where a write is applied: they may have changed
   admin.send('ACL SETUSER alice -set');
   client.send('SET a 1');
   node.commitAll();
-  expect(client.take()).toBe("-NOPERM this user has no permissions to run the 'set' command\r\n");
+  expect(client.take()).toBe("-NOPERM User alice has no permissions to run the 'set' command\r\n");
   expect(run(node, client, 'EXISTS a')).toBe(':0\r\n');
 });
 
@@ -58,8 +58,8 @@ test('a script may do what its user may', () => {
   node.commitAll();
   const reply = client.take();
   expect(reply).toContain('+OK');
-  expect(reply).toContain("can't access at least one of the keys");
-  expect(reply).toContain("can't run this command");
+  expect(reply).toContain('No permissions to access a key');
+  expect(reply).toContain('User alice has no permissions to run');
 });
 
 test('connections end with their user, the one that asked once it is answered', () => {
@@ -231,7 +231,7 @@ test('a command that ACL SETUSER has just allowed is not refused on a node that 
   };
   settle();
   expect([alice.take(), other.take(), stranger.take()]).toEqual([
-    "+OK\r\n:0\r\n-NOPERM this user has no permissions to run the 'flushall' command\r\n$1\r\n1\r\n",
+    "+OK\r\n:0\r\n-NOPERM User alice has no permissions to run the 'flushall' command\r\n$1\r\n1\r\n",
     '+QUEUED\r\n',
     '+PONG\r\n',
   ]);
@@ -272,7 +272,7 @@ test('a command that changes the cluster is for operators: neither @connection n
     'HOLDFAST IMPORTED',
     publish,
   ]) {
-    expect(run(node, client, command)).toMatch(/^-NOPERM this user has no permissions to run the 'holdfast\|/);
+    expect(run(node, client, command)).toMatch(/^-NOPERM User alice has no permissions to run the 'holdfast\|/);
   }
   expect(run(node, client, 'HOLDFAST INDEX')).toMatch(/^:/);
 });
@@ -296,7 +296,7 @@ test('a user who may not import may not write the key that stops expiry', () => 
     'EVAL return(redis.call("set","holdfast:import",1)) 0',
   ]) {
     expect(run(node, client, command), command).toMatch(
-      /^-(NOPERM|ERR The user executing the script).* one of the keys/,
+      /^-(NOPERM|ERR ACL failure in script:) No permissions to access a key/,
     );
   }
   expect(run(node, client, 'GET holdfast:import')).toBe('$-1\r\n');
@@ -314,6 +314,6 @@ test('MIGRATE of the key with the empty name is judged by the key patterns', () 
     return client.take();
   };
   for (const command of [['', 'COPY'], [''], ['b'], ['', 'KEYS', 'a', 'b']])
-    expect(migrate(command[0]!, ...command.slice(1))).toMatch(/^-NOPERM .* one of the keys/);
+    expect(migrate(command[0]!, ...command.slice(1))).toMatch(/^-NOPERM .* access a key/);
   expect(migrate('', 'KEYS', 'a')).toMatch(/^-ERR this node cannot connect to other servers/);
 });
