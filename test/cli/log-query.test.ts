@@ -125,7 +125,7 @@ describe('log query --key', () => {
     expect(await refusal(...store, '--key', 'k', '--from', './objects')).toContain(
       'use --store to name an object store',
     );
-    expect(await refusal(...store, '--key', 'k', '--to', '99')).toContain('ends at entry 4, before 99');
+    expect(await refusal(...store, '--key', 'k', '--at', '99')).toContain('ends at entry 4, before 99');
     expect(await refusal('--in', 'x', '--out', 'y', '--key', 'k')).toContain('--in FILE accepts only');
   });
 });

@@ -35,6 +35,8 @@ export interface Directive<T> {
   /** Lines of the file add up instead of replacing each other. */
   readonly accumulates: boolean;
   readonly aliases: readonly string[];
+  /** Name that the directive once had. It is an error even as a variable, where unknown names are only logged. */
+  readonly refusedName?: string;
   readonly docs: string;
   readonly expected: string;
   /** `before`: the value so far, for directives that add to it or change a part. */
@@ -72,6 +74,7 @@ export interface Options {
   readonly sensitive?: boolean;
   readonly shownAsInRedis?: boolean;
   readonly aliases?: readonly string[];
+  readonly refusedName?: string;
 }
 
 export interface Peer {

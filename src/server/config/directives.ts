@@ -35,9 +35,9 @@ export function directiveNamed(name: string): DirectiveName | undefined {
   return byName.get(name.toLowerCase());
 }
 
-/** Returns the directive that has replaced one of the names `follow-…`, which are refused. */
+/** Returns the directive whose `refusedName` this is. */
 export function successorOf(given: string): DirectiveName | undefined {
-  return /^follow-/i.test(given) ? directiveNamed(given.replace(/^follow-/i, 'standby-')) : undefined;
+  return DIRECTIVE_NAMES.find((name) => directive(name).refusedName === given.toLowerCase());
 }
 
 export function* directiveNamesAndAliases(): Iterable<readonly [string, DirectiveName]> {
