@@ -39,7 +39,8 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 async function answer(node: ManualNode, offers: Offers, areConnected = true): Promise<void> {
   const id = sentToPeers(node).at(-1)?.[1];
   for (const [i, offer] of offers.entries()) {
-    const text = offer && JSON.stringify({ name: `n${i + 2}`, upMs: 1000 + i, hasPlainPort: true, ...offer });
+    const text =
+      offer && JSON.stringify({ name: `n${i + 2}`, upMs: 1000 + i, hasPlainPort: true, takesWrites: true, ...offer });
     node.server.fromEngine(i + 2, Buffer.from(JSON.stringify(['answer', id ?? 0, text ?? ''])));
   }
   await settled();
@@ -169,7 +170,7 @@ describe('a stop', () => {
   });
 
   test.each(['error', 'moved'])('with follower-writes %s, sends only readers to a follower', async (mode) => {
-    const followers: Offers = [{ takesWrites: false }, {}];
+    const followers: Offers = [{ takesWrites: false }, { takesWrites: false }];
     const leader = ManualNode.leader('--follower-writes', mode);
     const writer = greeted(leader, LETTUCE);
     expect([(await stopWith(leader, followers)).isOver, writer.take()]).toEqual([true, '']);

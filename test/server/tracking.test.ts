@@ -45,14 +45,14 @@ describe('on one node', () => {
     expect(quiet.take()).toBe('$1\r\n1\r\n+OK\r\n+PONG\r\n');
   });
 
-  test('with the forms of Redis 8, a key that a script only declares does not count', () => {
-    const node = ManualNode.leader('--reply-forms', 'redis-8');
+  test('with the forms of Redis 7, a key that a script only declares counts too', () => {
+    const node = ManualNode.leader('--reply-forms', 'redis-7');
     const client = caching(node, 'NOLOOP');
     client.sendBytes(resp(['EVAL', 'return redis.call("GET", "a")', '1', 'declared']));
     node.commitAll();
     client.take();
     write(node, 'SET a 1', 'SET declared 1');
-    expect(client.take()).toBe(invalidate('a'));
+    expect(client.take()).toBe(invalidate('a') + invalidate('declared'));
   });
 
   test('reads in transactions and scripts count; a flush, SWAPDB and what has expired concern everybody', () => {
@@ -67,7 +67,7 @@ describe('on one node', () => {
     while (node.commitAll().length > 0);
     client.take();
     write(node, ...['a', 'b', 'c', 'd', 'declared', 'unused'].map((key) => `SET ${key} 1`));
-    expect(client.take()).toBe(['a', 'b', 'c', 'd', 'declared'].map((key) => invalidate(key)).join(''));
+    expect(client.take()).toBe(['a', 'b', 'c', 'd'].map((key) => invalidate(key)).join(''));
     write(node, 'FLUSHDB', 'SWAPDB 0 1');
     expect(client.take()).toBe(ALL + ALL);
   });

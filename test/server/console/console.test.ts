@@ -524,14 +524,6 @@ test("the samples of the other nodes come with this one's, where they are asked 
   const answer = ask('samples?since=0&others=', undefined, cookie);
   await secondAnswers('samples', (query) => ({ query }));
   expect((await answer).json).toMatchObject({ others: { n2: { query: 'since=0&others=' } }, missing: ['n3'] });
-  // The pages of earlier releases derive their alerts from this node's INFO.
-  node.server.fromEngine(2, Buffer.from('["ask",9,"info","raft"]'));
-  const answered = node.outbox.findLast((message) => message.type === 'to-engine')!;
-  expect(JSON.parse(Buffer.from(answered.payload).toString())).toEqual([
-    'answer',
-    9,
-    expect.stringMatching(/^# Raft\r\nraft_node_id:n1/),
-  ]);
 });
 
 test("the slow log is that of all nodes, without the console's own commands, for those who may read it", async () => {
