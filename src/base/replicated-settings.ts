@@ -10,13 +10,7 @@
 // - The class has fields only: its keys are the settings.
 // - SCRIPT_CEILING describes this cluster's members. It is no directive, and never goes to a standby or another shard,
 //   so only `stateNamesAt` lists it.
-import {
-  hasAllEventClasses,
-  hasSetting,
-  isImpliedSetting,
-  settingVersion,
-  EVENT_CLASSES_VERSION,
-} from '../old/settings.ts';
+import { hasAllEventClasses, hasSetting, isImpliedSetting } from '../old/settings.ts';
 import { assert } from './assert.ts';
 import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
 import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
@@ -215,19 +209,11 @@ export const REPLICATED_SETTING_ALIASES: Readonly<Record<string, ReplicatedSetti
   'zset-max-ziplist-value': 'zset-max-listpack-value',
 };
 
-export const settingMachineVersion = (name: ReplicatedSettingName): number => settingVersion(name);
-
 /** Returns the value without the parts that a log of this version cannot hold. */
 export const settingValueAt = (machineVersion: number, name: string, value: SettingValue): SettingValue =>
   name === 'notify-keyspace-events' && typeof value === 'number' && !hasAllEventClasses(machineVersion)
     ? olderClassesOf(value)
     : value;
-
-/** Returns the first machine version whose log can hold this value. */
-export function valueMachineVersion(name: ReplicatedSettingName, value: SettingValue): number {
-  const since = settingMachineVersion(name);
-  return settingValueAt(since, name, value) === value ? since : EVENT_CLASSES_VERSION;
-}
 
 export function settingNamesAt(machineVersion: number): readonly ReplicatedSettingName[] {
   return REPLICATED_SETTING_NAMES.filter((name) => hasSetting(machineVersion, name));

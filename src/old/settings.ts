@@ -24,14 +24,12 @@ const VERSIONS: ReadonlyMap<string, number> = new Map([
   ['reliable-pops', 15],
 ]);
 
-/** First version in which `notify-keyspace-events` can hold the letters that Redis 7.0 lacks. */
-export const EVENT_CLASSES_VERSION = 9;
-
 export const settingVersion = (name: string): number => VERSIONS.get(name) ?? 1;
 
 export const hasSetting = (version: number, name: string): boolean => version >= settingVersion(name);
 
-export const hasAllEventClasses = (version: number): boolean => version >= EVENT_CLASSES_VERSION;
+/** Returns whether `notify-keyspace-events` can hold the letters that Redis 7.0 lacks. */
+export const hasAllEventClasses = (version: number): boolean => version >= 9;
 
 /** Returns whether the setting gets its default when a primary's list of settings leaves it out. */
 export const isImpliedSetting = (name: string): boolean => settingVersion(name) >= 9;

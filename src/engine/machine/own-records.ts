@@ -6,7 +6,6 @@ import {
   isReplicatedSettingValue,
   isScriptCeilingAt,
   isSettingAt,
-  settingMachineVersion,
   settingValueAt,
 } from '../../base/replicated-settings.ts';
 import { DEFAULT_USER } from '../../commands/acl/user.ts';
@@ -14,6 +13,7 @@ import { passwordRules } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
+import { settingVersion } from '../../old/settings.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { PayloadReader, readSettings, readText, type RecordView } from './record-codec.ts';
@@ -105,7 +105,7 @@ export function applySettings(context: CommandContext, record: RecordView): void
     if (refusal !== undefined) continue;
     if (!isSettingAt(version, name) || !isReplicatedSettingValue(version, name, value)) continue;
     // Raising the version completes a value that the older log held in part, unless the cluster has another by now.
-    const part = settingValueAt(settingMachineVersion(name), name, value);
+    const part = settingValueAt(settingVersion(name), name, value);
     if (record.node === 0 && part !== value && part !== context.settings[name]) continue;
     assignSetting(context.settings, name, value);
     // A record without a node raises the machine version. Its values come from a file, and must not replace other

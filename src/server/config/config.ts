@@ -11,11 +11,11 @@ import { isBelowFloor } from '../../base/machine-version.ts';
 import {
   ADMIN_SCOPES,
   assignSetting,
+  isSettingAt,
   isTextSetting,
   REPLICATED_SETTING_NAMES,
   REPLICATED_SETTING_KEYWORDS,
   ReplicatedSettings,
-  settingMachineVersion,
   type AdminScope,
   type MaxmemoryPolicy,
   type ReplicatedSettingName,
@@ -141,7 +141,7 @@ export class Config {
 
   /** Returns whether the value is the cluster's: the log has reached the machine version that it needs. */
   #isShared(name: DirectiveName): name is ReplicatedSettingName & DirectiveName {
-    return isReplicated(name) && settingMachineVersion(name) <= this.#cluster().version;
+    return isReplicated(name) && isSettingAt(this.#cluster().version, name);
   }
 
   get maxmemory(): number {

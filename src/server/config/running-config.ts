@@ -2,7 +2,8 @@
 //
 // The directive requirepass is local, but with `admin-scope cluster`, or once the default user is set, CONFIG SET also
 // logs the password's hash for that user. The other nodes never learn the password, so their own value is outdated.
-import { valueMachineVersion, type AdminScope } from '../../base/replicated-settings.ts';
+import type { AdminScope } from '../../base/replicated-settings.ts';
+import { settingVersion } from '../../old/settings.ts';
 import { hashOfRequirepass } from '../../commands/acl/user.ts';
 import type { ConfigApi } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -95,8 +96,8 @@ export class RunningConfig implements ConfigApi {
     const password = isShared ? local.requirepass : undefined;
     if (replicated.length === 0)
       return password === undefined ? done(undefined) : accounts.setDefaultPassword(password, done);
-    for (const [name, value] of replicated) {
-      const refusal = engine.logVersion.refusal(valueMachineVersion(name, value), name);
+    for (const [name] of replicated) {
+      const refusal = engine.logVersion.refusal(settingVersion(name), name);
       if (refusal !== undefined) return done(refusal);
     }
     engine.submitInternal(

@@ -46,19 +46,6 @@ describe.each(MACHINE_VERSIONS)('at machine version %i', (version) => {
   });
 });
 
-test.each([
-  [12, RAN],
-  [13, ABORTED],
-])('the first record of entry 2^32 changes a watched key: machine version %i answers %j', (version, reply) => {
-  const young = machineAt(2 ** 32 - 2, version);
-  apply(young, command('SET', 'price', 1));
-  young.lastCheckpointIndex = young.appliedIndex;
-  const machine = restarted(young);
-  const exec = watchedExec(machine, 'price');
-  apply(machine, command('SET', 'price', 2));
-  for (const each of [restarted(machine), machine]) expect(apply(each, exec)).toEqual([reply]);
-});
-
 test('a record is not taken for the one that was applied 2^32 entries before it', () => {
   const machine = machineAt(1000);
   const stale = watchedExec(machine, 'price');

@@ -190,13 +190,18 @@ export const LOGS: readonly OldLog[] = [
     },
   },
   {
-    name: 'a cluster begins without the settings of later versions, and a raise completes its classes of events',
+    name: 'a cluster begins without the settings of later versions, and a raise completes unchanged classes of events',
     pins: [],
     settings: [...SETTINGS, ...NEWER_CLASSES],
     write(log) {
+      const complete = (): string =>
+        log.record('settings of a raise', RecordKind.setting, (builder) => putSettings(builder, NEWER_CLASSES), LEADER);
       show(log, 'notify-keyspace-events');
       log.raise(17);
-      log.record('settings of the raise', RecordKind.setting, (builder) => putSettings(builder, NEWER_CLASSES), LEADER);
+      complete();
+      show(log, 'notify-keyspace-events');
+      log.set([['notify-keyspace-events', parseNotificationClasses('El')!]]);
+      complete();
       show(log, 'notify-keyspace-events');
     },
   },

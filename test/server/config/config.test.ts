@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import {
   ReplicatedSettings,
@@ -174,7 +174,7 @@ describe('maxmemory and its policy', () => {
   });
 
   test("then they are the cluster's, whatever the file says, which only seeds them", () => {
-    const { config, settings } = at(2);
+    const { config, settings } = at(MACHINE_VERSION_FLOOR);
     expect([config.maxmemory, config.maxmemoryPolicy]).toEqual([0, 'noeviction']);
     expect(config.overruled()).toEqual([
       { directive: 'maxmemory', given: '1048576', inForce: '0' },

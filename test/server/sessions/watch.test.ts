@@ -7,6 +7,7 @@ import { GATHER_MS_MAX } from '../../../src/engine/forwarder.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { HELD_BYTES_MAX, HELD_MS_MAX } from '../../../src/engine/machine/watches.ts';
+import { TRIES_MAX } from '../../../src/server/sessions/watched-exec.ts';
 import { VERSION_BUCKETS } from '../../../src/store/keyspace/versions.ts';
 import { restored, sinkInto, snapshotOf } from '../../snapshots/twins.ts';
 import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
@@ -247,6 +248,15 @@ describe('on a follower', () => {
     expect([watcher.exec('INCR n', once).finish(), watcher.exec('INCR n', once).finish()]).toEqual([LOST, RAN]);
     expect(watcher.watch().write('SET k 1').exec('INCR n', once).finish()).toBe(RAN);
   });
+});
+
+test('without room for a held watch, ten needless aborts give TRYAGAIN', () => {
+  const watcher = new Watcher().watch(`k ${'x'.repeat(HELD_BYTES_MAX)}`).exec();
+  for (let tries = 0; tries < TRIES_MAX; tries++) {
+    watcher.node.machine.watches.outdateVersions();
+    watcher.commit();
+  }
+  expect([watcher.client.take(), watcher.node.forwards]).toEqual([BUSY, []]);
 });
 
 describe('a held watch', () => {
