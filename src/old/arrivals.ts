@@ -1,4 +1,4 @@
-// Machine versions in which commands and types of values arrived. Whatever is not named here was in the first.
+// Machine versions in which commands and types of values arrived. Whatever is not named here is taken by every log.
 //
 // A node refuses a command that its log lacks before logging it. But inside a transaction or a script such commands
 // have reached old logs and were refused at apply, so no line here may ever go.

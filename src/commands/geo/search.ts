@@ -124,12 +124,6 @@ function polygonOption(args: Args, i: number, query: Query, centers: Set<string>
   return 2 + 2 * count;
 }
 
-/** Returns whether BYPOLYGON is among the options from argument `from` on. */
-export function hasPolygon(args: Args, from: number): boolean {
-  for (let i = from; i < args.count; i += args.is(i, 'FROMMEMBER') ? 2 : 1) if (args.is(i, 'BYPOLYGON')) return true;
-  return false;
-}
-
 /** Parses FROMMEMBER or FROMLONLAT, BYRADIUS or BYBOX. Each may be repeated, but excludes its alternative. */
 function areaOption(args: Args, i: number, view: ZsetView, query: Query, centers: Set<string>): Option {
   if (query.shape === 'polygon') return undefined;

@@ -7,7 +7,7 @@
 // that exists all the time is returned. It is, because an unvisited element never moves above the cursor: a removal
 // moves the last element into the hole, and if that one is unvisited, the whole order is below the cursor, and so is
 // the hole.
-import { type Old, TODAY } from '../../old/old.ts';
+import { type Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
@@ -171,13 +171,6 @@ export function parseScanOptions(args: Args, command: ScanCommand, old: Old): Sc
     else return Errors.syntax;
   }
   return options;
-}
-
-/** Returns the keyword by which a well-formed HSCAN or ZSCAN asks for names only, or undefined. */
-export function namesOnlyKeyword(args: Args, command: ScanCommand): string | undefined {
-  const options = parseScanOptions(args, command, TODAY);
-  if (typeof options === 'string' || !options.namesOnly) return undefined;
-  return NAMES_ONLY.find(({ owner }) => owner === command)?.keyword;
 }
 
 function handleScan(context: CommandContext): void {

@@ -40,7 +40,7 @@ export const OF_MACHINE = {
   },
   waiterDeletesExpiredKey: {
     last: 8,
-    was: 'A waiting client that is woken by an expired key deletes it, as in Redis 7.0.',
+    was: 'A waiting client that is woken by an expired key deletes it, whatever reply-forms says.',
   },
   waiterIgnoresReplyForms: {
     last: 10,

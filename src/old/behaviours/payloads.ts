@@ -38,9 +38,9 @@ export const OF_PAYLOADS = {
     last: 17,
     was: 'RESTORE and slot moves refuse a listpack with a short backlen as damaged.',
   },
-  keptDumpIsStoredForm: {
+  dumpIsStoredForm: {
     last: 17,
-    was: 'A DUMP that a script calls or HOLDFAST ONCE keeps gives listpacks as they are stored, with long backlens.',
+    was: 'DUMP gives listpacks as they are stored, with long backlens.',
   },
   restoreRefusesRdb16And17: {
     last: 17,

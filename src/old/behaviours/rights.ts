@@ -24,6 +24,6 @@ export const OF_RIGHTS = {
   },
   publishRepliesZero: {
     last: 10,
-    was: 'PUBLISH and SPUBLISH in a script or a transaction reply 0 instead of 1.',
+    was: 'PUBLISH and SPUBLISH in a script or under HOLDFAST ONCE reply 0 instead of 1.',
   },
 } satisfies Behaviours;

@@ -31,7 +31,7 @@ export const OF_SCRIPTS = {
   },
   noBlockingInScripts: {
     last: 8,
-    was: 'Scripts may not call WAIT, the blocking pops and moves of Redis 6.2, or a read of a stream with BLOCK.',
+    was: 'Scripts may not call WAIT, BLPOP, BRPOP, BRPOPLPUSH, BLMOVE, BZPOPMIN or BZPOPMAX, nor read a stream with BLOCK.',
   },
   noMemoryUsageInScripts: {
     last: 8,

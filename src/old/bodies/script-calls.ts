@@ -2,7 +2,6 @@
 // replies little is charged in advance, for the whole value.
 import { comparisonAt, setComparison } from '../../commands/arguments.ts';
 import type { CommandContext } from '../../commands/context.ts';
-import { hasPolygon } from '../../commands/geo/search.ts';
 import { pushKeyPositions } from '../../commands/key-positions.ts';
 import { parseScanOptions } from '../../commands/keys/scan.ts';
 import type { Budget } from '../../commands/lua/budget.ts';
@@ -10,6 +9,7 @@ import { LuaTable, type LuaValue } from '../../commands/lua/values.ts';
 import { lengthAt } from '../../commands/scripting/call-prices.ts';
 import type { ValueReply } from '../../commands/scripting/value-reply.ts';
 import type { CommandSpec, Handler } from '../../commands/spec.ts';
+import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/types.ts';
 import type { Old } from '../old.ts';
 
@@ -147,4 +147,10 @@ function sortedScan(reply: LuaValue, { args, old }: CommandContext): LuaValue {
   members.sort(([a], [b]) => ((a as string) < (b as string) ? -1 : 1));
   list.replaceItems(members.flat());
   return reply;
+}
+
+/** Returns whether BYPOLYGON is among the options from argument `from` on. */
+function hasPolygon(args: Args, from: number): boolean {
+  for (let i = from; i < args.count; i += args.is(i, 'FROMMEMBER') ? 2 : 1) if (args.is(i, 'BYPOLYGON')) return true;
+  return false;
 }

@@ -80,7 +80,7 @@ export const LOGS: readonly OldLog[] = [
   },
   {
     name: 'the two forms of a backlen',
-    pins: ['restoreRefusesShortBacklens', 'keptDumpIsStoredForm'],
+    pins: ['restoreRefusesShortBacklens', 'dumpIsStoredForm'],
     write(log) {
       const packed = (form: 'long' | 'short', ...texts: string[]): string => stringOf(listpackOf(texts, form));
       restore(log, `\x1d\0${packed('short', 'f')}${packed('short', '0', AMBIGUOUS_TEXT)}`, 15);
