@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { MACHINE_VERSION_FLOOR } from '../../src/base/machine-version.ts';
 import { withLongBacklens, withShortBacklens } from '../../src/commands/dump/ambiguous-payloads.ts';
 import { payloadOf } from '../../src/commands/dump/payload.ts';
+import { oldAt } from '../../src/old/old.ts';
 import { Args } from '../../src/resp/args.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { parseRequestInto } from '../../src/resp/multibulk.ts';
@@ -190,6 +191,12 @@ describe('an ambiguous stream', () => {
     const payload = Buffer.from(node.run('DUMP', 'k') as string, 'latin1');
     expect(payload.equals(withShortBacklens(payloadOf(node.keyspace, handleOf(node, 'k')))!)).toBe(true);
     expect(payload.readUInt16LE(payload.length - 10)).toBe(14);
+  });
+
+  test('is dumped in a form that RESTORE takes while the upgrade to version 18 is unfinished', () => {
+    const node = source();
+    node.context.old = oldAt(17);
+    expect(node.run('RESTORE', 'copy', 0, Buffer.from(node.run('DUMP', 'k') as string, 'latin1'))).toBe('OK');
   });
 
   test('goes to Redis by commands, none of which has a listpack with such an entry', () => {

@@ -217,8 +217,7 @@ export class Config {
   get(patterns: readonly string[], hasAllRights = false): Array<readonly [string, string]> {
     const found = new Map<string, string>();
     const show = (shown: string, name: DirectiveName): void => {
-      const { format, defaultValue } = directive(name);
-      if (!found.has(shown)) found.set(shown, format(this.#current(name)));
+      if (!found.has(shown)) found.set(shown, directive(name).format(this.#current(name)));
     };
     for (const pattern of patterns) {
       if (!/[[*?]/.test(pattern)) {

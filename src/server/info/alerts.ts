@@ -129,7 +129,7 @@ export class Alerts implements AlertsApi {
     return alerts;
   }
 
-  #merged({ answers, skipped }: Outcome<readonly Alert[]>): Alert[] {
+  #merged({ answers }: Outcome<readonly Alert[]>): Alert[] {
     const { engine, group, options } = this.#server;
     const lists = [...answers, [options.nodeId, this.#known()] as const].sort(
       ([a], [b]) => Number(b === engine.leader) - Number(a === engine.leader) || a - b,

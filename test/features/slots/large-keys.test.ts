@@ -113,18 +113,6 @@ test('the receiver waits while the source cuts a large value', () => {
   expect(waited).toEqual([true, false]);
 });
 
-test.each([
-  ['ERR [unsupported] in other words', 'shard to takes no values in parts'],
-  ['ERR [of-a-later-release] ERR syntax error', 'shard to: ERR [of-a-later-release] ERR syntax error'],
-])('a source reads the code of an error, and not its sentence: %s', (error, fault) => {
-  const shards = moving();
-  const ownership = ownershipOf(shards.node('from').machine);
-  shards.runUntil(() => shards.sent[0]?.args.includes('LARGE') === true);
-  shards.sent.shift()!.done(`-${error}`);
-  shards.runUntil(() => ownership.fault !== undefined);
-  expect(ownership.fault).toBe(fault);
-});
-
 test('a receiver sends a code with a step that it cannot read, and with its refusal of a second source', () => {
   const shards = new ManualShards({ from: '0-8191', other: '8192-16383', to: '' });
   for (const source of ['from', 'other']) shards.ask(source, `SET ${source === 'from' ? 'b' : 'a'} 1`);
@@ -199,14 +187,4 @@ test('a move ends although every step finds a new small set with a score of -0',
     return ownership.move === undefined;
   });
   expect([shards.ask('to', 'DBSIZE'), shards.ask('to', `ZSCORE {a}${written - 1} ${TEXT}`)]).toEqual([written, '-0']);
-});
-
-test('a receiver that does not know an effect gets the key whole', () => {
-  const shards = moving();
-  const expected = readAll(shards, 'from');
-  const isLarge = (): boolean => shards.sent[0]?.args.includes('LARGE') === true;
-  shards.runUntil(isLarge);
-  shards.sent.shift()!.done('-ERR [unsupported] a later effect');
-  shards.runUntil(() => isLarge() || ownershipOf(shards.node('from').machine).move === undefined);
-  expect([isLarge(), readAll(shards, 'to')]).toEqual([false, expected]);
 });

@@ -1,5 +1,5 @@
 // The setting reliable-pops: its patterns from each source, and its absence from the logs of older machine versions.
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { RELIABLE_POPS_BYTES_MAX, ReplicatedSettings } from '../../../src/base/replicated-settings.ts';
 import { loadConfig } from '../../../src/node/load-config.ts';
@@ -32,16 +32,6 @@ const filesWith = (text: string, variables: Variables = {}): MemoryFiles =>
 
 const seedOf = (files: MemoryFiles, args: readonly string[] = []): string =>
   new Config(loadConfig(files, FILE, args), files).seed()[NAME];
-
-/** Returns the warnings about the setting since the last call. */
-function watchWarnings(node: ManualNode): () => unknown[] {
-  const warn = vi.spyOn(node.server.log, 'warn');
-  onTestFinished(() => warn.mockRestore());
-  return () => {
-    node.clock.pass(1000);
-    return warn.mock.calls.splice(0).filter((call) => JSON.stringify(call).includes(NAME));
-  };
-}
 
 test('the patterns are the same bytes from every source', () => {
   const node = ManualNode.leader();

@@ -1,12 +1,9 @@
 // The reply of PUBLISH: when it comes, what it counts, and the order of messages that follows from it.
-import { unpack } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
 import { MiB } from '../../../src/base/limits.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { ManualNode, resp } from '../manual-node.ts';
-import { heard, type Parcel, statOf, subscriber, Trio } from './trio.ts';
-
-const fieldsOf = ({ payload }: Parcel): unknown[] => unpack(payload) as unknown[];
+import { heard, statOf, subscriber, Trio } from './trio.ts';
 
 describe('the reply', () => {
   test('comes once every node has delivered, and counts the subscribers of all', () => {

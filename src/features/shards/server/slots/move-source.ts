@@ -62,8 +62,6 @@ export class MoveSource {
   readonly #network: ShardNetwork;
   /** Most slots in a batch: halved when their keys change too fast, doubled after a success. */
   #slotsMax = Infinity;
-  /** Set for one attempt after the receiver has not understood the effect of a write on a large key. */
-  #sendsWhole = false;
   /** Number of steps so far that have waited for room in a receiver's log. */
   #roomWaits = 0;
   /** Time at which a receiver last had no room. */
@@ -89,13 +87,11 @@ export class MoveSource {
     yield* logHandover(this.#server, 'BEGIN', attempt, this.#batchOf(move.slots).text, driver);
     const { giving } = this.#ownership;
     if (giving?.attempt !== attempt || giving.driver !== driver) return;
-    const effects = this.#sendsWhole ? undefined : this.#server.effects;
-    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, effects, this.#server.options.openSpill);
+    const { effects, options } = this.#server;
+    const copy = new SlotCopy(engine.machine, giving.slots, this.stepSize, effects, options.openSpill);
     let failure: Failure | undefined;
     try {
       failure = yield* this.#handOver(giving, copy);
-      this.#sendsWhole = copy.usesParts && failure?.isUnsupported === true;
-      if (this.#sendsWhole) failure = { text: `shard ${giving.to} takes no values in parts`, isFinal: false };
     } finally {
       copy.end();
       this.#gate.closing(undefined);
@@ -229,8 +225,7 @@ export class MoveSource {
       lastMs = nowMs;
       const isOver = failingMs.room >= ROOM_PATIENCE_MS || failingMs.other >= PATIENCE_MS;
       const isFinal = FINAL.test(reply);
-      if (isFinal || !PASSING.test(reply) || isOver)
-        return { text: receiverFault(to, error), isFinal, isUnsupported: code === 'unsupported' };
+      if (isFinal || !PASSING.test(reply) || isOver) return { text: receiverFault(to, error), isFinal };
       // Each try is logged there. A source that waits for its turn must not use up the room that another one needs.
       const isSparing = !giving.isClosed && nowMs - this.#lastNoRoomMs < ROOM_PATIENCE_MS;
       if (code !== 'time-behind') yield* sleep(this.#server, isSparing ? ROOM_RETRY_MS : RETRY_MS);

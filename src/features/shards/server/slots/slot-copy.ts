@@ -6,7 +6,7 @@
 // The pass goes from the end of the order of keys to its start: a removal moves the last key into the hole, so a key
 // that exists all the time is met, and every other key is noted as changed.
 import type { OpenSpill } from '../../../../base/interfaces/spill-file.ts';
-import { BULK_BYTES_DEFAULT, KiB, MiB } from '../../../../base/limits.ts';
+import { KiB, MiB } from '../../../../base/limits.ts';
 import type { SlotSet } from '../../../../base/slot-set.ts';
 import { keySlot } from '../../../../commands/cluster/slots.ts';
 import { hasMinusZero } from '../../../../commands/zset/values.ts';
@@ -48,8 +48,6 @@ export interface CopyStep {
 export interface Failure {
   readonly text: string;
   readonly isFinal: boolean;
-  /** True if the receiver cannot read a step, since it has an older machine version. */
-  readonly isUnsupported?: boolean;
 }
 
 export const TOO_BUSY: Failure = { text: 'the keys change faster than they can be sent', isFinal: false };
@@ -66,18 +64,11 @@ export class SlotCopy implements KeyChanges {
   readonly #changed = new Set<string>();
   #changedBytes = 0;
   readonly #idsExamined = new Map<number, number>();
-  readonly #effects: EffectStream | undefined;
+  readonly #effects: EffectStream;
   readonly #large: LargeKeys;
   #failure: Failure | undefined;
 
-  /** Without `effects` all values go whole, for a receiver that cannot read one of them. */
-  constructor(
-    machine: Machine,
-    slots: SlotSet,
-    size: StepSize,
-    effects: EffectStream | undefined,
-    openSpill?: OpenSpill,
-  ) {
+  constructor(machine: Machine, slots: SlotSet, size: StepSize, effects: EffectStream, openSpill?: OpenSpill) {
     this.#machine = machine;
     this.#keyspace = machine.keyspace;
     this.#slots = slots;
@@ -93,7 +84,7 @@ export class SlotCopy implements KeyChanges {
   end(): void {
     this.#large.close();
     this.#keyspace.listen(this.#changeListener, false);
-    if (this.#effects?.has(this.#large) === true) this.#effects.remove(this.#large);
+    if (this.#effects.has(this.#large)) this.#effects.remove(this.#large);
   }
 
   /** Set once changes may have been missed: the steps so far must not be opened. */
@@ -102,8 +93,8 @@ export class SlotCopy implements KeyChanges {
     return this.#failure;
   }
 
-  #fail(text: string, isFinal = false): void {
-    this.#failure ??= { text, isFinal };
+  #fail(text: string): void {
+    this.#failure ??= { text, isFinal: false };
   }
 
   get hasPassed(): boolean {
@@ -111,8 +102,8 @@ export class SlotCopy implements KeyChanges {
   }
 
   /** True if a step has had large keys, or has announced them. */
-  get usesParts(): boolean {
-    return this.#effects?.has(this.#large) === true;
+  get #usesParts(): boolean {
+    return this.#effects.has(this.#large);
   }
 
   /** True if the receiver has large keys that wait for INSTALL. */
@@ -174,21 +165,12 @@ export class SlotCopy implements KeyChanges {
   }
 
   #add(file: KeyFileWriter, key: Handle): void {
-    const bytes = this.#keyspace.memoryUsage(key);
-    const effects = this.#effects;
-    if (effects !== undefined && (this.usesParts || this.#isLarge(key))) {
-      const text = this.#keyspace.keyText(key);
-      if (this.#large.has(text)) return;
-      if (!this.#isLarge(key)) return file.add(key);
-      effects.add(this.#large, this.#keyspace);
-      return this.#large.choose(text, bytes);
-    }
-    if (bytes <= BULK_BYTES_DEFAULT) return file.add(key);
-    const name = JSON.stringify(this.#keyspace.keyText(key).slice(0, 128));
-    this.#fail(
-      `the key ${name} takes more than ${BULK_BYTES_DEFAULT / MiB} MiB, and cannot move in parts while a shard runs an older release: upgrade both`,
-      true,
-    );
+    if (!this.#usesParts && !this.#isLarge(key)) return file.add(key);
+    const text = this.#keyspace.keyText(key);
+    if (this.#large.has(text)) return;
+    if (!this.#isLarge(key)) return file.add(key);
+    this.#effects.add(this.#large, this.#keyspace);
+    this.#large.choose(text, this.#keyspace.memoryUsage(key));
   }
 
   /** Returns the next ids of HOLDFAST ONCE. */
