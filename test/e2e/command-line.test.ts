@@ -82,7 +82,6 @@ test.each([
   ['chaos --log-only 1', 'log-only'],
   ['snapshot list --from DIR', 'from: unknown directive'],
   ['restore --store DIR --to-time 2026-01-31T12:00:00Z --dry-run', /to-time|needs --at/],
-  ['restore --from-node DIR --to-index 5 --dry-run', 'to-index'],
   ['key show k --at 5 --from DIR', "does not accept '--from'"],
   ['log query --key k --store DIR --to 5', "'--to 5' cannot be used"],
 ])('holdfast %s is refused for its former name', async (line, reason) => {

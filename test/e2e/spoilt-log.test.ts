@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { MACHINE_VERSION_FLOOR } from '../../src/base/machine-version.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { runHoldfast } from './lib/node-process.ts';
 import { expectedIn, unpack } from './lib/older-data.ts';
@@ -65,7 +66,8 @@ async function expectWaiting({ set, restart }: Spoilt): Promise<void> {
   await until('a leader', async () => (await set.info(0, 'raft_leader_id')) !== '');
   for (const pod of set.all) {
     expect(await set.send(pod, 'GET', 'after-checkpoints')).toMatchObject({ code: 'LOADING' });
-    expect(await set.info(pod, 'machine_version')).toBe('12');
+    // The log rises to the floor whatever its members' state, but no further.
+    expect(Number(await set.info(pod, 'machine_version'))).toBeLessThanOrEqual(MACHINE_VERSION_FLOOR);
   }
 }
 

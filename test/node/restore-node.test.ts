@@ -116,6 +116,8 @@ describe('a surviving data directory', () => {
       `ends at entry ${last}, before ${last + 1}`,
     );
     expect(await run('--from-node', dir, '--dry-run')).toMatch(/ends at entry.*nothing was written/s);
+    // A former name of --at must not be taken for no limit.
+    expect(await refusal('--from-node', dir, '--dry-run', '--to-index', '5')).toContain('to-index: unknown directive');
   });
 
   test('names the members of the new cluster, as its log says at the end', async () => {
