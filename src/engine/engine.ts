@@ -231,6 +231,11 @@ export class Engine implements ApplyHost {
     return !this.machine.bootstrapped || this.isOut || this.machine.appliedIndex < replayTo;
   }
 
+  /** Reason why data below the floor stay there. None while this node lags, since its log may have the raise. */
+  get whyUnraised(): string | undefined {
+    return this.#readiness.isReady ? this.logVersion.whyUnraised(this.leader) : undefined;
+  }
+
   setStarting(isStarting: boolean): void {
     this.#applyLoop.isStarting = isStarting;
   }

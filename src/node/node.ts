@@ -625,7 +625,8 @@ function announceReadiness(
   serves: () => void,
 ): void {
   const check = (): void => {
-    if (engine.machine.bootstrapped && engine.leader !== 0 && engine.machine.appliedIndex >= engine.commitIndex) {
+    const { commitIndex, leader, logVersion, machine } = engine;
+    if (machine.bootstrapped && !logVersion.isBelowFloor && leader !== 0 && machine.appliedIndex >= commitIndex) {
       logger.info(
         {
           ms: Math.round(clock.monotonicMs() - startedMs),

@@ -3,6 +3,7 @@
 //
 // What must hold: if no member can serve, the ports open anyway. Clients then learn why, as from a redis-server that is
 // loading. A node that has stopped before a poison record opens them for the operator, who may have to decide on it.
+// So does one whose leader keeps the data below the floor of the machine version.
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -64,7 +65,9 @@ function check({ engine, nodeId, clock, patienceMs }: OpeningOptions, open: () =
         // If no leader could tell the index, ask again.
         if (read.index < 0) ticket = undefined;
       }));
-      if (reads.mayServe(read) || isStuck || nowMs - (neededSinceMs ?? nowMs) > patienceMs) open();
+      const isCurrent = reads.mayServe(read) && !engine.logVersion.isBelowFloor;
+      if (isCurrent || isStuck || engine.whyUnraised !== undefined || nowMs - (neededSinceMs ?? nowMs) > patienceMs)
+        open();
       else clock.after(POLL_MS, ask);
     });
   ask();

@@ -103,12 +103,20 @@ describe('under a leader of the previous release that holds an old version', () 
 
   test('a node serves no data, and says what to do wherever an operator looks', () => {
     const node = followerAt(12);
+    node.clock.pass(100);
     for (const command of ['GET k', 'SET k new', 'DBSIZE', 'EVAL "return 1" 0', 'PUBLISH news x'])
       expect(ask(node, command), command).toMatch(new RegExp(`^-LOADING .*${ADVICE.source}`));
     expect(ask(node, 'INFO raft')).toMatch(new RegExp(`waiting_reason:.*${ADVICE.source}`));
     expect(whyNotReady(node.server)).toMatch(ADVICE);
     node.clock.pass(60_000);
     expect([node.proposals, node.forwards]).toEqual([[], []]);
+  });
+
+  test('a node that still replays its log gives no such advice, since the raise may follow', () => {
+    const node = followerAt(12);
+    node.cell.commit += 1000;
+    node.clock.pass(6000);
+    expect(whyNotReady(node.server)).toBe('the data are being loaded');
   });
 
   test('an operator can log in, and ask for the members', () => {

@@ -189,7 +189,6 @@ export class Consensus {
       handover: this.#handover,
       guard: (input) => this.#guard(input),
       connectedMember: (node) => this.#memberNews.members.find(({ id }) => id === node && this.#peers.isConnected(id)),
-      // Reports of health and these requests came with the same release.
     });
   }
 

@@ -9,8 +9,8 @@
 // Layout: 28 numbers of 8 bytes, little-endian float64 except for the seal
 //  word  0      FORMAT
 //  word  1–2    seal: the first 4 bytes of the kernel's boot id; a token of 6 bytes, which the memo repeats; and 6 bytes
-//               of a hash of the boot id and the mount, or zeros. Releases up to 0.14.1 keep the whole boot id here. So
-//               they take a seal for a reboot, and their own start breaks the seal.
+//               of a hash of the boot id and the mount, or zeros. A file of a release up to 0.14.1 has the whole boot id
+//               here, and counts as one with a broken seal.
 //  word  3–4    reached: a place. The running process has applied every record before it. Each start resets it to 0.
 //  word  5–6    furthest: the highest `reached` of any process since the computer booted. Every record before it has
 //               been applied on this node, and may have been answered.

@@ -446,7 +446,7 @@ function raftOf({ availability, digests, divergence, engine, group, roles, servi
     waitingReason:
       divergence.whyOut ??
       group.waitingReason ??
-      engine.logVersion.whyUnraised(engine.leader) ??
+      engine.whyUnraised ??
       (engine.snapshotInstall.waitsForStore ? STORE_AWAY : undefined),
     clockAheadMs: engine.logClock.aheadMs,
     machineVersion: engine.machine.version,

@@ -72,6 +72,6 @@ export function whyNotInSync({ divergence, engine, group }: ServerHost): string 
   if (stop !== undefined) return stop;
   if (group.waitingReason !== undefined) return group.waitingReason;
   if (engine.snapshotInstall.waitsForStore) return STORE_AWAY;
-  if (engine.loading) return engine.logVersion.whyUnraised(engine.leader) ?? 'the data are being loaded';
+  if (engine.loading) return engine.whyUnraised ?? 'the data are being loaded';
   return engine.leader === 0 ? NO_LEADER : undefined;
 }

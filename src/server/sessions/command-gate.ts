@@ -166,7 +166,7 @@ export class CommandGate {
 
   get #loadingError(): string {
     const { divergence, engine, group } = this.#server;
-    const reason = divergence.whyOut ?? stopsBefore(group.poison) ?? engine.logVersion.whyUnraised(engine.leader);
+    const reason = divergence.whyOut ?? stopsBefore(group.poison) ?? engine.whyUnraised;
     return reason === undefined ? group.explain(Errors.loading) : `LOADING ${reason}`;
   }
 

@@ -2,14 +2,12 @@
 //
 //   cluster-ID/cluster.json   format 1: {"format": 1, "clusterId": …, "name": …, "shard": …, "predecessor"?: …,
 //                             "founders"?: […], "isOrdered"?: true, "serial"?: …, "predecessorIndexes"?: {ID: …}}
-//   cluster-ID/disowned       empty: an operator has declared that this cluster replaces nothing. It is no field of the
-//                             record, which an older release would drop.
+//   cluster-ID/disowned       empty: an operator has declared that this cluster replaces nothing.
 //
 // Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
 // before the cluster exists; the snapshotter writes it for other clusters, and again when their names change or a
 // lifecycle rule has expired it (../snapshotter/record-keeper.ts). It is never encrypted: clusters with other keys must
-// read it, and it outlives every key. Older releases ignore `serial` and `predecessorIndexes`, and drop them when they
-// rename a cluster.
+// read it, and it outlives every key. Records of older releases lack `serial` and `predecessorIndexes`.
 import { isCount, isRecord } from '../../base/checks.ts';
 import {
   type ClusterRecord,

@@ -310,7 +310,7 @@ describe('in the same boot', () => {
     expect(unanswered()).toEqual(at(7));
   });
 
-  test.each([true, false])('an older release and this one doubt the marks of each other; memo: %s', (hasMemo) => {
+  test.each([true, false])('the marks of a release up to 0.14.1 are doubted; memo: %s', (hasMemo) => {
     computer.start().engine.shown(7, 0);
     const bootId = new Uint8Array(16).fill(computer.boot);
     expect(computer.file.bytes).toHaveLength(224);

@@ -1,7 +1,8 @@
 // Finds the shards from any one node, and connects to them with the operator's login and TLS settings.
 import { OperationalError } from '../../../base/errors.ts';
+import { atLeader } from '../../../cli/members-command.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { RespClient, type RespAddress } from '../../../client/resp-client.ts';
+import { CommandRefused, RespClient, type RespAddress } from '../../../client/resp-client.ts';
 import { endpointOf } from '../../../server/announced.ts';
 import { type ReportedMember, seenAt } from '../../../server/cluster-report.ts';
 import { leaderOf, parseReports, type ShardReport } from '../server/report.ts';
@@ -23,7 +24,12 @@ export async function takeOnlyTarget(args: string[], verb: string): Promise<Resp
 
 /** Returns the report of the node's own cluster, which may not serve as its shard, and then those of the others. */
 export async function askReports(target: RespAddress): Promise<ShardReport[]> {
-  const json = await RespClient.during(target, ANSWER_MS_MAX, (client) => client.askText('HOLDFAST', 'SHARDS'));
+  const ask = (client: RespClient): Promise<string> => client.askText('HOLDFAST', 'SHARDS');
+  const json = await RespClient.during(target, ANSWER_MS_MAX, ask).catch((thrown: unknown) => {
+    // A member that serves no data knows no other shard, but its leader may.
+    if (thrown instanceof CommandRefused && thrown.reply.startsWith('LOADING ')) return atLeader(target, ask);
+    throw thrown;
+  });
   return parseReports(json, `${target.host}:${target.port}`).map((report) => seenAt(report, target.host));
 }
 
