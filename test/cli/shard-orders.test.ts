@@ -147,9 +147,8 @@ test('--cancel ends all orders and a claim without keys, but not the unconfirmed
 
 test.each([
   ['TRYAGAIN [taking] in other words', 'waits for its turn'],
-  ['TRYAGAIN shard b is taking slots from shard c', 'waits for its turn'],
   ['ERR [unsupported] shard b is taking slots from shard c', 'the last attempt failed'],
-])('progress is told by the code of a fault, and by its sentence only without one: %s', async (error, expected) => {
+])('progress is told by the code of a fault, and not by its sentence: %s', async (error, expected) => {
   const a = Object.assign(new Shard('0-99'), { orders: [{ to: 'b', slots: '0' }], fault: `shard b: ${error}` });
   const hindrances: Array<string | undefined> = [];
   await waitFor(askOf({ a }), [order('a', 'b', '0')], (_order, moved, hindrance) => {

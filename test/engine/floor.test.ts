@@ -104,7 +104,7 @@ describe('under a leader of the previous release that holds an old version', () 
   test('a node serves no data, and says what to do wherever an operator looks', () => {
     const node = followerAt(12);
     node.clock.pass(100);
-    for (const command of ['GET k', 'SET k new', 'DBSIZE', 'EVAL "return 1" 0', 'PUBLISH news x'])
+    for (const command of ['GET k', 'SET k new', 'DBSIZE', 'EVAL "return 1" 0', 'PUBLISH news x', 'ACL SETUSER u on'])
       expect(ask(node, command), command).toMatch(new RegExp(`^-LOADING .*${ADVICE.source}`));
     expect(ask(node, 'INFO raft')).toMatch(new RegExp(`waiting_reason:.*${ADVICE.source}`));
     expect(whyNotReady(node.server)).toMatch(ADVICE);

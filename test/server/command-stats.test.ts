@@ -23,7 +23,9 @@ async function info(section: string): Promise<Map<string, string>> {
   );
 }
 
-const counts = (line: string | undefined): string => (line ?? '').replace(/usec=\d+,usec_per_call=[\d.]+,/, '');
+/** Returns the line without what depends on time. */
+const counts = (line: string | undefined): string =>
+  (line ?? '').replace(/usec=\d+,usec_per_call=[\d.]+,|,slowlog_.*/g, '');
 
 describe('INFO commandstats', () => {
   test('calls, refusals and failures, of writes, reads, session commands and what EXEC runs', async () => {

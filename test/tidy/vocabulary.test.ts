@@ -48,7 +48,7 @@ const USES: Readonly<Record<string, Readonly<Record<string, Use>>>> = {
     "the unit of a script's budget": {
       places: [
         ...['base/record-budgets.ts', 'base/replicated-settings.ts', 'store/keyspace/value-type.ts', 'commands/'],
-        ...['server/config/core-directives.ts', 'server/record-cuts.ts'],
+        ...['old/', 'server/config/core-directives.ts', 'server/record-cuts.ts'],
         ...['bloom', 'json', 'suggestions'].map((name) => `features/${name}/machine/`),
       ],
       names: /steps|(_A_|per_?)step|^StepCounter$/i,

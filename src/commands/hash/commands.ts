@@ -277,7 +277,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'insert'],
     summary: 'Sets a field of a hash, only if it does not exist',
-    validate: (args) => pairsError(args, Infinity),
+    validate: pairsError,
     propagates: asField,
     events: setFieldsEvents('hset'),
     handler: handleHsetnx,

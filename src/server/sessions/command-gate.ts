@@ -1,4 +1,5 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
+import { isBelowFloor } from '../../base/machine-version.ts';
 import { hasRedis8Forms } from '../../base/replicated-settings.ts';
 import { denialOf } from '../../commands/acl/denials.ts';
 import { otherDatabaseError, slotOf } from '../../commands/cluster/slots.ts';
@@ -139,7 +140,10 @@ export class CommandGate {
     const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args, engine.machine.settings) : undefined;
     if (elsewhere !== undefined) return elsewhere;
     if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
-    if (!table.isLater(spec, engine.machine.old)) return undefined;
+    const isLater = table.isLater(spec, engine.machine.old);
+    // A node without data, or with old ones, cannot log a write, and does not know the version that its log will have.
+    if (isBelowFloor(engine.machine.version) && (isLater || spec.class === 'write')) return this.#loadingError;
+    if (!isLater) return undefined;
     const name = table.fullName(spec);
     return engine.logVersion.refusal(commandVersion(name, spec.class === 'write'), name);
   }

@@ -115,9 +115,9 @@ test('calls in scripts count for INFO, on the node of the client', async () => {
     ['INFO', 'commandstats'],
     ['INFO', 'errorstats'],
   ]);
-  expect(stats).toMatch(/cmdstat_lpush:calls=1,.*rejected_calls=0,failed_calls=1\r\n/);
-  expect(stats).toMatch(/cmdstat_subscribe:calls=0,.*rejected_calls=1,failed_calls=0\r\n/);
-  expect(stats).toMatch(/cmdstat_getdel:calls=1,.*rejected_calls=0,failed_calls=0\r\n/);
+  expect(stats).toMatch(/cmdstat_lpush:calls=1,.*rejected_calls=0,failed_calls=1\b/);
+  expect(stats).toMatch(/cmdstat_subscribe:calls=0,.*rejected_calls=1,failed_calls=0\b/);
+  expect(stats).toMatch(/cmdstat_getdel:calls=1,.*rejected_calls=0,failed_calls=0\b/);
   expect(errors).toContain('errorstat_WRONGTYPE:count=1\r\n');
   // The one that was caught, and the one that is the reply.
   expect(errors).toContain('errorstat_ERR:count=2\r\n');
