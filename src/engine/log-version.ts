@@ -86,7 +86,7 @@ export class LogVersion {
     return (
       `the data of this node have machine version ${this.#options.machine.version}, and this release serves none below ` +
       `${MACHINE_VERSION_FLOOR}. The leader ${member.name} runs release 0.${MACHINE_VERSION_FLOOR}: finish the upgrade to ` +
-      'that release first, with holdfast upgrade --finish'
+      `that release first, by holdfast upgrade --finish of release 0.${MACHINE_VERSION}`
     );
   }
 

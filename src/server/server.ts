@@ -81,6 +81,7 @@ import { WatchTurns } from './sessions/watch-turns.ts';
 import { Shutdown } from './shutdown.ts';
 import { REPLACE_TOPIC, Snapshots } from './snapshots.ts';
 import { Topology } from './topology.ts';
+import { VersionNews } from './version-news.ts';
 
 export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly options: ServerOptions;
@@ -89,6 +90,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly replyPool = new ReplyPool(() => this.clientMemory.replyBytesMax);
   readonly log: Logger;
   readonly sessions = new Sessions();
+  readonly #versionNews = new VersionNews(this);
   readonly #admission: ConnectionAdmission = new ConnectionAdmission(this);
   readonly clientMemory: ClientMemory;
   readonly blocked: BlockedClients;
@@ -707,6 +709,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.digests.cron(now);
     this.#maintenance!.cron(now);
     this.config.cron();
+    this.#versionNews.cron();
     this.#accessReports.review();
     this.pause.cron(now);
     const { derivedBytes, vacantBytes } = this.engine;

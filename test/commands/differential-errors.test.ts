@@ -1882,8 +1882,12 @@ const MEANT_BESIDE_8: typeof MEANT = {
   'multi; publish a b; set k 1; exec': 'pubsub',
   'multi; spublish a b; exec': 'pubsub',
 };
-/** The error lists the level `nothing`, as in Redis 8.8. */
-const MEANT_BESIDE_7: typeof MEANT = { ...MEANT, 'config set loglevel nosuch': 'config-own' };
+/** As in Redis 8.8, the error lists the level `nothing`, and scripts may call the blocking commands. */
+const MEANT_BESIDE_7: typeof MEANT = {
+  ...MEANT,
+  'config set loglevel nosuch': 'config-own',
+  'command info blpop brpop blmpop brpoplpush blmove bzpopmin bzpopmax bzmpop': 'config-own',
+};
 
 /** Hides what is each server's own: the number of the connection, its modules, and the version in HELLO and LOLWUT. */
 const normal = (reply: string): string =>
@@ -1982,10 +1986,10 @@ besideBoth('odd invocations with a password', ['--requirepass', PASSWORD], (redi
     const oracle = redis();
     const node = await OneNode.startAs(dialect, '--requirepass', PASSWORD);
     try {
-      // Redis 8 leaves that error out of EXEC's reply, which then never ends.
-      const scripts = PASSWORD_SCRIPTS.filter(
-        (script) => dialect !== AS_REDIS_8 || !script.includes('multi; auth wrong!'),
-      );
+      // Redis 8 leaves that error out of EXEC's reply, which then never ends. Redis 7.0 logs in before it checks HELLO.
+      const differs =
+        dialect === AS_REDIS_8 ? /multi; auth wrong!/ : /^hello 2 auth default foobar (nosuch|setname 'a b')/;
+      const scripts = PASSWORD_SCRIPTS.filter((script) => !differs.test(script));
       expect(await compare(oracle, node, [], scripts)).toEqual([]);
     } finally {
       node.stop();

@@ -75,8 +75,6 @@ const command = (line: string): string[] =>
 
 /** keyspace-notifications in docs/compatibility.md. */
 const MEANT: ReadonlySet<string> = new Set(['ltrim l 0 9']);
-/** Older logs overwrite an expired key without its event. */
-const MEANT_IN_OLDER_LOGS: ReadonlySet<string> = new Set([...MEANT, 'set x over']);
 
 /** These commands look up no key of their own, and would change what later ones may do. */
 const WITHOUT_MISSES = /^(acl|script|function|holdfast|cluster|eval|fcall)/;
@@ -125,14 +123,13 @@ besideBoth('notifications', ['--databases', '4'], (oracle, dialect) => {
     const redis = new Pair(oracle(), await oracle().connect());
     const holdfast = new Pair(node.connect(), node.connect());
     for (const pair of [redis, holdfast]) await pair.begin(dialect === AS_REDIS_8 ? 'KEAnmocSTIV' : 'KEAnm');
-    const meant = dialect.machineVersion < 11 ? MEANT_IN_OLDER_LOGS : MEANT;
     const differences: string[] = [];
     for (const script of dialect === AS_REDIS_8 ? [...SCRIPTS, ...NEWER_SCRIPTS] : SCRIPTS) {
       const lines = script.split(/; (?=[a-z])/);
       const steps = lines[0] === 'multi' ? [lines] : lines.map((line) => [line]);
       for (const step of [['flushall', 'select 0'], ...steps]) {
         const [theirs, ours] = [await redis.received(step.map(command)), await holdfast.received(step.map(command))];
-        if ((ours.join() === theirs.join()) === meant.has(step.join('; ')))
+        if ((ours.join() === theirs.join()) === MEANT.has(step.join('; ')))
           differences.push(
             `${step.join('; ')} in ${script.slice(0, 60)}\n  redis:    ${theirs.join(', ')}\n  holdfast: ${ours.join(', ')}`,
           );

@@ -8,12 +8,11 @@ import type { Logger } from '../../src/base/interfaces/logger.ts';
 import { Prng } from '../../src/base/prng.ts';
 import { REPLICATED_SETTING_NAMES } from '../../src/base/replicated-settings.ts';
 import { Engine } from '../../src/engine/engine.ts';
-import { Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
+import { Machine } from '../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { loadConfig } from '../../src/node/load-config.ts';
 import { NodeClock } from '../../src/platform/node-clock.ts';
 import { Config } from '../../src/server/config/config.ts';
-import { decodePubSubMessage, encodeCounted } from '../../src/server/pubsub/messages.ts';
 import { Server } from '../../src/server/server.ts';
 import { SERVICES } from '../lib/features.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
@@ -46,10 +45,8 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
     this.#handler = handler;
   }
 
-  /** Takes office. A member of an older release keeps the log at an older `machineVersion`. */
-  lead(machineVersion: number): void {
-    const others = machineVersion < MACHINE_VERSION ? [{ id: 2, name: 'n2', machineVersion }] : [];
-    this.#deliver({ type: 'versions', others });
+  lead(): void {
+    this.#deliver({ type: 'versions', others: [] });
     this.#deliver({ type: 'state', role: 'leader', leader: 1, term: 1 });
     const bytes = makeEntry(EntryKind.noop, 0, 0, Date.now(), new Uint8Array(0));
     this.#commit(bytes, 0);
@@ -61,12 +58,6 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
       setImmediate(() =>
         this.#deliver({ type: 'read-state', id: message.id, index: this.commit, timeMs: this.#timeMs }),
       );
-    } else if (message.type === 'to-engine') {
-      // The member of an older release has no subscribers.
-      const question = decodePubSubMessage(message.payload);
-      if (question?.type !== 'count') return;
-      const payload = encodeCounted(question.id, new Map());
-      setImmediate(() => this.#deliver({ type: 'from-engine', from: message.to, payload }));
     } else if (message.type === 'status') {
       const self = {
         id: 1,
@@ -197,7 +188,7 @@ export class OneNode {
   readonly #engine: Engine;
   #connections = 0;
 
-  private constructor(directives: readonly string[], machineVersion: number) {
+  private constructor(directives: readonly string[]) {
     const loaded = loadConfig(new MemoryFiles(), undefined, directives);
     const clock = new NodeClock();
     const random = new Prng(1, 2);
@@ -257,15 +248,16 @@ export class OneNode {
     });
     this.server.attach(this.#engine);
     this.#engine.start();
-    consensus.lead(machineVersion);
+    consensus.lead();
   }
 
   static async start(...directives: string[]): Promise<OneNode> {
-    return new OneNode(directives, MACHINE_VERSION).#bootstrapped();
+    return new OneNode(directives).#bootstrapped();
   }
 
-  static async startAs({ machineVersion, forms }: Dialect, ...directives: string[]): Promise<OneNode> {
-    return new OneNode(['--reply-forms', forms, ...directives], machineVersion).#bootstrapped();
+  /** Starts a node with the dialect's forms. Its results are today's, since no node serves an older log. */
+  static async startAs({ forms }: Dialect, ...directives: string[]): Promise<OneNode> {
+    return OneNode.start('--reply-forms', forms, ...directives);
   }
 
   async #bootstrapped(): Promise<this> {

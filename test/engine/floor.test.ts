@@ -1,5 +1,5 @@
 // Data below the floor of the machine version open, but are neither served nor written to until a leader has raised them.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { entryMachineVersion } from '../../src/base/entry.ts';
 import { MACHINE_VERSION, MACHINE_VERSION_FLOOR as FLOOR } from '../../src/base/machine-version.ts';
 import { hasRedis8Forms } from '../../src/base/replicated-settings.ts';
@@ -103,13 +103,15 @@ describe('under a leader of the previous release that holds an old version', () 
 
   test('a node serves no data, and says what to do wherever an operator looks', () => {
     const node = followerAt(12);
-    node.clock.pass(100);
+    const logged = vi.spyOn(node.server.log, 'error');
+    node.clock.pass(300);
     for (const command of ['GET k', 'SET k new', 'DBSIZE', 'EVAL "return 1" 0', 'PUBLISH news x', 'ACL SETUSER u on'])
       expect(ask(node, command), command).toMatch(new RegExp(`^-LOADING .*${ADVICE.source}`));
     expect(ask(node, 'INFO raft')).toMatch(new RegExp(`waiting_reason:.*${ADVICE.source}`));
     expect(whyNotReady(node.server)).toMatch(ADVICE);
     node.clock.pass(60_000);
     expect([node.proposals, node.forwards]).toEqual([[], []]);
+    expect(logged.mock.calls.filter((call) => ADVICE.test(JSON.stringify(call)))).toHaveLength(1);
   });
 
   test('a node that still replays its log gives no such advice, since the raise may follow', () => {
@@ -131,8 +133,12 @@ describe('under a leader of the previous release that holds an old version', () 
 
   test('the node serves once that leader has raised the log', () => {
     const node = followerAt(12);
+    const logged = vi.spyOn(node.server.log, 'info');
+    node.clock.pass(200);
     node.commitOther(entryOfNobody(RecordKind.setting, (builder) => builder.uint32(0), FLOOR, node.clock.wallMs()));
     node.connect().send('SET k new');
     expect(node.forwards).toHaveLength(1);
+    node.clock.pass(200);
+    expect(logged).toHaveBeenCalledWith({ from: 12, to: FLOOR }, expect.stringContaining('has risen'));
   });
 });

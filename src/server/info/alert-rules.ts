@@ -1,6 +1,7 @@
 // Derives alerts from what one node knows: its INFO fields, and the members' health. alerts.ts gathers those of all
 // members. docs/monitoring.md lists them.
 import type { Alert } from '../../base/alert.ts';
+import { isBelowFloor } from '../../base/machine-version.ts';
 import { humanBytes } from './info.ts';
 import type { MemberHealth } from './member-health.ts';
 
@@ -87,6 +88,9 @@ const rejoining = (member: string): Alert => ({
 function serviceRules(node: string, { text }: Fields, waitsForStore: boolean): Rule[] {
   const isOut = text('raft_dropped_out') === '1';
   const isHeld = text('raft_held_at') !== '';
+  const isLoading = text('loading') === '1' && !isOut && !isHeld && !waitsForStore;
+  // A node that has a leader and waits for nothing else has only one reason left.
+  const isUnraised = isLoading && text('raft_leader_id') !== '' && text('waiting_reason') !== '';
   return [
     [
       text('aof_last_write_status') === 'err',
@@ -124,10 +128,17 @@ function serviceRules(node: string, { text }: Fields, waitsForStore: boolean): R
       'Send its clients to another member meanwhile',
     ],
     [
-      text('loading') === '1' && !isOut && !isHeld && !waitsForStore,
+      isUnraised,
+      'below-floor',
+      'critical',
+      `${node} serves no data: ${text('waiting_reason')}`,
+      'Finish that upgrade before you restart another member',
+    ],
+    [
+      isLoading && !isUnraised,
       'loading',
       'warning',
-      `${node} ${text('waiting_reason') === '' ? 'is loading its data' : `serves no data: ${text('waiting_reason')}`}`,
+      `${node} is loading its data`,
       'If this lasts, its log says what it waits for',
     ],
   ];
@@ -310,6 +321,7 @@ function clusterRules({ text, number, size }: Fields): Rule[] {
   const ceilingBytes = number('memory_ceiling_lowest') || Infinity;
   const usualBytes = number('memory_ceiling_lowest_usual') || Infinity;
   const memoryBytesMax = Math.min(refusesAt || Infinity, usualBytes);
+  const isAtFloor = !isBelowFloor(number('machine_version'));
   const isNear = (bytes: number): boolean => number('used_memory') > 0.9 * bytes;
   return [
     [
@@ -334,14 +346,14 @@ function clusterRules({ text, number, size }: Fields): Rule[] {
       "Please report them; the nodes' logs name them",
     ],
     [
-      text('machine_version_held_by') !== '',
+      text('machine_version_held_by') !== '' && isAtFloor,
       'upgrade-held',
       'warning',
       'The upgrade can still be taken back, so some corrections wait',
       'Run holdfast upgrade --finish',
     ],
     [
-      text('machine_version_waits_for') !== '',
+      text('machine_version_waits_for') !== '' && isAtFloor,
       'upgrade-unfinished',
       'warning',
       `The upgrade waits for ${text('machine_version_waits_for')}`,

@@ -8,6 +8,6 @@ export function whyClusterTooOld(what: string, version: number | undefined): str
   return (
     `${what} has ${version === undefined ? 'an earlier machine version' : `machine version ${version}`}, and release ` +
     `0.${MACHINE_VERSION} works only beside version ${MACHINE_VERSION_FLOOR} or later: upgrade it, and finish its ` +
-    'upgrade with holdfast upgrade --finish'
+    `upgrade with holdfast upgrade --finish of release 0.${MACHINE_VERSION}`
   );
 }

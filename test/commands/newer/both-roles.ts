@@ -58,13 +58,3 @@ export function onBothRoles(
     eachSeed([], 1, (seed) => run(ManualNode[role](...directives), seed), 60_000 + STEPS * 50);
   });
 }
-
-/** Starts a leader whose peers run an older build. */
-export function leaderAtVersion(machineVersion: number): ManualNode {
-  const node = new ManualNode();
-  node.deliver({ type: 'versions', others: [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })) });
-  node.state('leader', 1, 1);
-  node.noop();
-  node.commitAll();
-  return node;
-}

@@ -12,7 +12,7 @@ import { ManualNode } from '../../server/manual-node.ts';
 import { besideNewer, expectSame } from '../beside-redis.ts';
 import type { Oracle } from '../oracle.ts';
 import { parseReply } from '../recorded-reply.ts';
-import { Client, leaderAtVersion, onBothRoles, replyTo, STEPS } from './both-roles.ts';
+import { Client, onBothRoles, replyTo, STEPS } from './both-roles.ts';
 import { type Command, type Way, WAYS } from './compare.ts';
 
 interface Comparison {
@@ -265,22 +265,4 @@ test('a tally stays bounded, and finds a key that becomes hot behind many others
   expect(all.length).toBeLessThanOrEqual(TALLY_KEYS_MAX);
   expect(all[0]?.key).toBe('hot');
   expect(all[0]?.weight).toBeLessThanOrEqual(82);
-});
-
-test('scripts in a log of version 4 do not know the new commands', () => {
-  const client = new Client(leaderAtVersion(4));
-  for (const line of [
-    'WAITAOF 0 0 0',
-    'HOTKEYS GET',
-    'HOTKEYS',
-    'COMMANDLOG LEN slow',
-    'CLIENT CAPA x',
-    'SCRIPT SHOW x',
-    'CLUSTER MYSHARDID',
-    'CLUSTER SLOT-STATS a b',
-  ]) {
-    const args = line.split(' ');
-    expect(client.one('EVAL', 'return redis.pcall(unpack(ARGV))', 0, ...args)).toContain('Unknown Redis command');
-    expect(client.one('EVAL', 'return redis.acl_check_cmd(unpack(ARGV))', 0, ...args)).toContain('Invalid command');
-  }
 });

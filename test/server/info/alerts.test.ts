@@ -75,8 +75,13 @@ test.each<[object, string, RegExp]>([
   [{ used_memory: 95, memory_ceiling_lowest: 90, memory_ceiling_lowest_usual: 100 }, 'warning memory', /95B of 100B/],
   [{ used_memory: 50, memory_ceiling_lowest: 50, memory_ceiling_lowest_usual: 100 }, 'warning memory', /lowered.* 50B/],
   [{ raft_refused_records: 1 }, 'warning refused-records', /refused/],
-  [{ machine_version_held_by: 'n2' }, 'warning upgrade-held', /taken back/],
-  [{ machine_version_waits_for: 'n2' }, 'warning upgrade-unfinished', /waits for n2/],
+  [
+    { loading: 1, waiting_reason: 'too old', machine_version: 12, machine_version_held_by: 'n1' },
+    'critical below-floor n1',
+    /serves no data: too old/,
+  ],
+  [{ machine_version: MACHINE_VERSION, machine_version_held_by: 'n2' }, 'warning upgrade-held', /taken back/],
+  [{ machine_version: MACHINE_VERSION, machine_version_waits_for: 'n2' }, 'warning upgrade-unfinished', /waits for n2/],
 ])('%j is the alert %s', (fields, expected, text) => {
   const alerts = derived(fields);
   expect(alerts.map(({ severity, name, member }) => `${severity} ${name} ${member}`.trim())).toEqual([expected]);

@@ -41,7 +41,7 @@ function versionAlerts(report: ShardReport): Alert[] {
   const tooOld = whyShardTooOld(report);
   if (tooOld === undefined) return [];
   const text = `Another shard is refused, since ${tooOld}`;
-  return alert('shard-too-old', 'critical', text, `Run holdfast upgrade on a member of ${report.name}`);
+  return alert('shard-too-old', 'critical', text, `Upgrade shard ${report.name}, and finish that upgrade`);
 }
 
 function roleAlerts(reports: readonly ShardReport[]): Alert[] {
