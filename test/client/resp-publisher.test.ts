@@ -133,7 +133,7 @@ test('a member that leaves while it is being asked is given up at once', async (
 test('publishing goes to the first that answers', async () => {
   const [first, second] = [
     await member(() => '+OK\r\n'),
-    await member(() => '-ERR a newer snapshot is published, of index 9\r\n'),
+    await member(() => '-ERR [stale] a newer snapshot is published, of index 9\r\n'),
   ];
   expect(await publisherTo(first, second).publish(SNAPSHOT)).toBe('published');
   expect(second.received).toEqual([]);

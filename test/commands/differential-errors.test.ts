@@ -1871,6 +1871,8 @@ const MEANT: Readonly<Record<string, string>> = {
   'config set slowlog-max-len -1': 'numbers',
   'config set latency-monitor-threshold -1': 'numbers',
   'config set proto-max-bulk-len 1': 'record-size',
+  'multi; publish a b; set k 1; exec': 'pubsub',
+  'multi; spublish a b; exec': 'pubsub',
 };
 
 const MEANT_BESIDE_8: typeof MEANT = {
@@ -1879,14 +1881,12 @@ const MEANT_BESIDE_8: typeof MEANT = {
   'lolwut version': 'help',
   'config set maxmemory-policy nosuch': 'config-missing',
   'config set maxmemory-samples 0': 'numbers',
-  'multi; publish a b; set k 1; exec': 'pubsub',
-  'multi; spublish a b; exec': 'pubsub',
 };
 /** As in Redis 8.8, the error lists the level `nothing`, and scripts may call the blocking commands. */
 const MEANT_BESIDE_7: typeof MEANT = {
   ...MEANT,
   'config set loglevel nosuch': 'config-own',
-  'command info blpop brpop blmpop brpoplpush blmove bzpopmin bzpopmax bzmpop': 'config-own',
+  'command info blpop brpop blmpop brpoplpush blmove bzpopmin bzpopmax bzmpop': 'command-flags',
 };
 
 /** Hides what is each server's own: the number of the connection, its modules, and the version in HELLO and LOLWUT. */

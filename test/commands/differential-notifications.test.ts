@@ -49,7 +49,6 @@ const SCRIPTS: readonly string[] = [
   'set a 1; rename a b; set a 2; rename a b; renamenx b c; set a 1; renamenx a c; rename a a; copy a d; copy a d; copy a d REPLACE; copy a a DB 1; move a 2; move no 2; move d 0; select 2; set a 2; select 0; set a 3; move a 2; select 2; del a',
   `restore r 0 ${PAYLOAD}; restore r 0 ${PAYLOAD} REPLACE; sadd s a; restore s 0 ${PAYLOAD} REPLACE; restore s 1 ${PAYLOAD} REPLACE ABSTTL`,
   'set a 1; sadd b 1; copy a b REPLACE; sadd c 1; rename c a; mset a 1 a 2; sadd d 1; bitop NOT d a; zadd z 1 a; zunionstore a 1 z; zrangestore b z 0 -1; zunionstore z 1 z; setex z 100 1',
-  'set a 1 PXAT 5; del a; set a 1; set a 2 EXAT 1 GET; del a',
   'rpush l 3 1 2; sort l; sort l STORE m; sort no STORE m; sort no STORE m; set s x; sort l STORE s',
   'set a 1; flushdb; set a 1; swapdb 0 1; flushall; touch a; set a 1; touch a; object freq a',
   'get no; exists no no2; mget a b; strlen x; hget h f; llen l; ttl no; type no; object encoding no; smembers s; zscore z a; xlen s; sinter a b; getrange s 0 1; scan 0; xread STREAMS s 0; sort no; zunion 2 a b; dump no; touch no; lrange l 0 1; pfcount h',
@@ -62,6 +61,7 @@ const SCRIPTS: readonly string[] = [
 ];
 
 const NEWER_SCRIPTS: readonly string[] = [
+  'set a 1 PXAT 5; del a; set a 1; set a 2 EXAT 1 GET; del a',
   'hset h a 1 a 2 "" 3 ,|:\\xff 4; hset new\\x0aline a 1; hset h new\\x0aline 1; hdel h no a a ""',
   'hset h a 1; hsetex h PX 50 FIELDS 2 b 1 c 1; debug sleep 0.06; hincrby h b 1; hsetnx h c 1',
   'hset h a 1; hsetex h PX 50 FIELDS 2 b 1 c 1; debug sleep 0.06; hgetex h EX 100 FIELDS 2 a b; hgetdel h FIELDS 2 a c',
