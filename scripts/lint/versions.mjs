@@ -5,33 +5,44 @@
 const COMPARISONS = new Set(['<', '<=', '>', '>=', '===', '!==']);
 const OWNER = /(?:^|\.#?)(?:machine|old)$/;
 
-/** True for `version` in `const { version } = machine`. */
+/** @typedef {import('estree').Node} Node */
+/** @typedef {import('eslint').SourceCode} SourceCode */
+
+/**
+ * True for `version` in `const { version } = machine`, and in the parameter `{ old: { version } }`.
+ * @type {(node: Node, sourceCode: SourceCode) => boolean}
+ */
 function isTakenFromOwner(node, sourceCode) {
   const reference = sourceCode.getScope(node).references.find(({ identifier }) => identifier === node);
-  return (reference?.resolved?.defs ?? []).some(({ name, node: { init } }) => {
-    const pattern = name.parent.parent;
-    const owner = pattern.parent.type === 'Property' ? pattern.parent.key : init;
-    return pattern.type === 'ObjectPattern' && Boolean(owner) && OWNER.test(sourceCode.getText(owner));
+  return (reference?.resolved?.identifiers ?? []).some((declared) => {
+    const [holder, pattern] = /** @type {Node[]} */ (sourceCode.getAncestors(declared).slice(-3));
+    if (pattern?.type !== 'ObjectPattern') return false;
+    const owner = holder?.type === 'Property' ? holder.key : holder?.type === 'VariableDeclarator' && holder.init;
+    return owner ? OWNER.test(sourceCode.getText(owner)) : false;
   });
 }
 
+/** @type {(node: Node, sourceCode: SourceCode) => boolean} */
 function isVersion(node, sourceCode) {
-  if (node.type === 'ChainExpression' || node.type === 'TSNonNullExpression')
-    return isVersion(node.expression, sourceCode);
+  if (node.type === 'ChainExpression') return isVersion(node.expression, sourceCode);
   if (node.type === 'LogicalExpression') return isVersion(node.left, sourceCode);
   if (node.type === 'CallExpression') return isVersion(node.callee, sourceCode);
-  const name = (node.type === 'MemberExpression' ? node.property : node).name ?? '';
-  if (name !== 'version') return /(?:^m|M)achineVersion$|^logVersion$/.test(name);
-  return node.type === 'Identifier' ? isTakenFromOwner(node, sourceCode) : OWNER.test(sourceCode.getText(node.object));
+  const named = node.type === 'MemberExpression' ? node.property : node;
+  if (named.type !== 'Identifier') return false;
+  if (named.name !== 'version') return /(?:^m|M)achineVersion$|^logVersion$/.test(named.name);
+  return node.type === 'MemberExpression'
+    ? OWNER.test(sourceCode.getText(node.object))
+    : isTakenFromOwner(node, sourceCode);
 }
 
+/** @type {(node: Node) => boolean} */
 function isConstant(node) {
   if (node.type === 'BinaryExpression') return isConstant(node.left) || isConstant(node.right);
-  return node.type === 'Literal'
-    ? typeof node.value === 'number' && node.value > 0
-    : /^[A-Z\d_]+$/.test(node.name ?? '');
+  if (node.type === 'Literal') return typeof node.value === 'number' && node.value > 0;
+  return node.type === 'Identifier' && /^[A-Z\d_]+$/.test(node.name);
 }
 
+/** @type {import('eslint').Rule.RuleModule} */
 const namedBehaviour = {
   meta: {
     type: 'problem',
@@ -40,6 +51,7 @@ const namedBehaviour = {
   },
   create: (context) => ({
     BinaryExpression(node) {
+      /** @type {(version: Node, constant: Node) => boolean} */
       const isGate = (version, constant) => isConstant(constant) && isVersion(version, context.sourceCode);
       if (COMPARISONS.has(node.operator) && (isGate(node.left, node.right) || isGate(node.right, node.left)))
         context.report({ node, messageId: 'compared' });

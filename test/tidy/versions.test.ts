@@ -24,6 +24,7 @@ test.each([
   'member.machineVersion > 0',
   'peer.machineVersion < machine.version',
   'header.version >= 10',
+  'function f(version) { return version >= 10 }',
   'const { version } = header; version >= 10',
 ])('no gate: %s', (code) => {
   expect(rulesBrokenBy(code)).toEqual([]);
