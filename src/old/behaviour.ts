@@ -3,7 +3,7 @@
 export interface Behaviour {
   /** Last machine version whose entries have the behaviour. */
   readonly last: number;
-  /** One sentence on what such an entry does. */
+  /** Sentence that says what such an entry does. */
   readonly was: string;
 }
 

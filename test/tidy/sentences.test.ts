@@ -1,5 +1,5 @@
 // Holds the rule that no code decides by a sentence, since a reworded sentence would break another release. Refusals
-// between processes have codes, and the sentences that older builds need are read only in src/base/refusals/frozen-*.
+// between processes have codes, and the few that are known by their sentences are read only in src/base/refusals/frozen-*.
 //
 // A match that involves no other Holdfast process says why in a comment on the line above: `// Not protocol: …`.
 import fs from 'node:fs';

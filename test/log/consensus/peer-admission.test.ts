@@ -46,7 +46,7 @@ const report = (node: Follower, through: number, namings: readonly Naming[] = []
 
 function lastReport(node: Follower) {
   node.meet(2, LEADER, false, VERSION);
-  return sentKind(node, 'self').at(-1)!.directories!;
+  return sentKind(node, 'self').at(-1)!.directories;
 }
 
 const jump = (node: Follower, index: number, term = 1): void =>
