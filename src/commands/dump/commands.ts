@@ -27,7 +27,9 @@ const RESTORE_STEPS = 4000;
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
-  const payload = context.old.dumpIsStoredForm ? payloadOf(context.keyspace, key) : payloadForAnyServer(context.keyspace, key, 'portable');
+  const payload = context.old.dumpIsStoredForm
+    ? payloadOf(context.keyspace, key)
+    : payloadForAnyServer(context.keyspace, key, 'portable');
   visitWhole(context, key);
   context.visit(DUMP_STEPS + payload.length * Steps.hashedByte);
   context.reply.bulk(payload, 0, payload.length);
