@@ -30,7 +30,11 @@ test.for([
     'another shard is below the floor',
     {},
     { machineVersion: 12 },
-    [expect.stringMatching(/^critical Another shard is refused, since shard b has machine version 12, .* --finish$/)],
+    [
+      expect.stringMatching(
+        /^critical Another shard is refused, since shard b has machine version 12, .* --finish of release 0\.\d+$/,
+      ),
+    ],
   ],
   ['its member is down', {}, { members: members('fail') }, ['warning In shard b, n2 does not answer']],
   ['its member is sick', {}, { members: [{ name: 'n1', isSick: true }] }, ['warning In shard b, n1 is sick']],
