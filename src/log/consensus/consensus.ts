@@ -56,6 +56,7 @@ import { ProposalQueue } from './proposal-queue.ts';
 import { initialState, raftConfig } from './raft-config.ts';
 import { ReadRequests } from './read-requests.ts';
 import { Sickness } from './sickness.ts';
+import { promiseValue } from './stored-promise.ts';
 import { TransferRequests } from './transfer-requests.ts';
 
 export class Consensus {
@@ -585,6 +586,7 @@ export class Consensus {
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     for (const member of ready.forgetful ?? []) this.#peers.forgot(member);
     if (ready.configurations !== undefined) this.#writer.rememberAll(this.#memberNews.changed(ready.configurations));
+    if (ready.promiseMs !== undefined) this.#writer.rememberAll(promiseValue(ready.promiseMs));
     this.#publish(ready.commit);
     for (const message of ready.messages) this.#send(message);
     if (ready.restore !== undefined) this.#options.link.send({ type: 'restore', snapshot: ready.restore });
@@ -603,7 +605,7 @@ export class Consensus {
   }
 
   /** Writes a Ready's entries, together with all that must be remembered about them. */
-  #append({ entries, hardState, messagesAfterPersist }: Ready): void {
+  #append({ entries, hardState, promiseMs, messagesAfterPersist }: Ready): void {
     const writer = this.#writer;
     this.#peers.appended(entries);
     writer.rememberAll(this.#departures.writtenFrom(entries[0]?.index ?? Infinity));
@@ -612,6 +614,7 @@ export class Consensus {
     const refusals = this.#log.refusals.appended(entries, this.#log.base.index);
     writer.rememberAll(refusals);
     writer.append(entries, hardState, messagesAfterPersist, () => {
+      if (promiseMs !== undefined) this.#raft.promiseStored(promiseMs);
       const last = entries.at(-1);
       if (last === undefined) return;
       this.#proposals.persisted(entries, this.#now());

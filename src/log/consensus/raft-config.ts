@@ -17,6 +17,7 @@ import type { ConsensusOptions } from './consensus-options.ts';
 import { CONFIGURATIONS } from './member-news.ts';
 import { NodeState } from './node-state.ts';
 import { replayBase } from './poison-records.ts';
+import { storedPromiseMs } from './stored-promise.ts';
 
 export function initialState({ incarnation, rejoining, marks, store }: ConsensusOptions): NodeState {
   const data = isWitness(incarnation) ? 'none' : replayBase(marks, store) > 0 ? 'loading' : 'loaded';
@@ -46,6 +47,7 @@ export function raftConfig(
     readConsistency,
     holdsCommit: true,
     restarted: store.hardState.term > 0 || store.lastIndex > 0,
+    storedPromiseMs: storedPromiseMs(store),
     rejoining: state.isRejoining,
     loading: !state.mayDeliver,
     hasData,

@@ -15,6 +15,7 @@ import type { Leadership } from './leadership.ts';
 import { RaftLog } from './log.ts';
 import { makeMessage } from './message.ts';
 import type { MessageFields } from './message.ts';
+import { VotePromise } from './promise.ts';
 import type { Quorum } from './quorum.ts';
 import { ForwardedReads } from './read-only.ts';
 import type { Entry, Message, NodeId, RaftConfig, ReadState, Role, SnapshotOffer } from './types.ts';
@@ -42,6 +43,7 @@ export class RaftCore {
   others: readonly NodeId[] = [];
   readonly muted = new Set<NodeId>();
   readonly forwarded: ForwardedReads;
+  readonly promise: VotePromise;
 
   term: number;
   vote: NodeId;
@@ -73,7 +75,7 @@ export class RaftCore {
   electionTimeout = 0;
   heartbeatElapsed = 0;
   ticksSinceLeader: number;
-  /** Ticks without voting or campaigning, because a promise given before a restart is forgotten. */
+  /** Ticks without voting or campaigning, because a promise given before a restart may still hold. */
   voteBlockedTicks: number;
   /** Latest time seen. */
   nowMs = -Infinity;
@@ -127,7 +129,10 @@ export class RaftCore {
     );
     this.heartbeatCommitMax = config.rejoining ? 0 : Infinity;
     this.ticksSinceLeader = electionTicks;
-    this.voteBlockedTicks = (config.restarted || config.rejoining) && !this.isSingleVoter ? electionTicks : 0;
+    this.promise = new VotePromise(config);
+    // A leader of the previous release reads no promise, and counts on a whole election timeout.
+    const unstoredTicks = (config.restarted || config.rejoining) && !this.isSingleVoter ? electionTicks : 0;
+    this.voteBlockedTicks = Math.max(unstoredTicks, this.promise.earlierTicks);
     this.forwarded = new ForwardedReads(config.random);
     this.#restartTimers();
   }
@@ -171,6 +176,19 @@ export class RaftCore {
 
   get keepsPromise(): boolean {
     return this.ticksSinceLeader < this.config.electionTicks;
+  }
+
+  /**
+   * Has the disk follow this node's timeout. A single voter that leads promises nothing, and its election has shown that
+   * no other lease is left, so its next start need not wait.
+   */
+  reviewPromise(): void {
+    const { promise } = this;
+    if (this.term === 0) return;
+    if (this.isSingleVoter) {
+      if (this.role === 'leader') promise.store(0);
+    } else if (this.voteBlockedTicks > 0) promise.lengthen();
+    else promise.store(promise.ownMs);
   }
 
   send(type: MessageType, to: NodeId, fields: MessageFields = {}): void {
@@ -224,6 +242,8 @@ export class RaftCore {
       this.term = term;
       this.vote = 0;
       if (this.heartbeatCommitMax !== Infinity) this.heartbeatCommitMax = 0;
+      // The first promise shares the write of the first term.
+      this.reviewPromise();
     }
     this.votes.clear();
     this.#restartTimers();

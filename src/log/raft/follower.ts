@@ -82,7 +82,7 @@ export function handleHeartbeat(core: RaftCore, m: Message): void {
     return;
   }
   core.log.commitTo(Math.min(m.commit, core.heartbeatCommitMax));
-  core.send(MessageType.heartbeatResponse, m.from, { context: m.context });
+  core.send(MessageType.heartbeatResponse, m.from, { context: m.context, timeMs: core.promise.ms });
 }
 
 /**

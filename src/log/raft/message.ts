@@ -43,6 +43,7 @@ export function messageError(m: Message): string | undefined {
   if (!isCount(m.commit)) return `commit ${m.commit}`;
   if (!isCount(m.hint)) return `hint ${m.hint}`;
   if (!isCount(m.context)) return `context ${m.context}`;
+  if (!isCount(m.timeMs)) return `time ${m.timeMs}`;
   if (m.type === MessageType.append) return entriesError(m);
   if (m.type === MessageType.snapshot) {
     if (m.index === 0 || m.logTerm === 0 || m.logTerm > m.term) return `snapshot at ${m.index}/${m.logTerm}`;

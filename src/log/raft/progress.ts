@@ -94,8 +94,8 @@ export class Progress {
   ackedRound = 0;
   /** First round whose answers count: earlier ones may come from an earlier incarnation. */
   countedRoundMin = 1;
-  /** Send time of the newest answered round, from which the follower's promise not to vote counts. */
-  leaseFromMs = -Infinity;
+  /** Time on the leader's clock until which the follower has promised to give no vote. */
+  promisedUntilMs = -Infinity;
   /** Newest tick's round whose answer was checked for silence. */
   silenceRound = 0;
   /**
@@ -260,7 +260,7 @@ export class Progress {
   /** Ignores answers to `round` and all before it. */
   forgetRounds(round: number): void {
     this.ackedRound = 0;
-    this.leaseFromMs = -Infinity;
+    this.promisedUntilMs = -Infinity;
     this.countedRoundMin = round + 1;
   }
 }

@@ -14,7 +14,7 @@ export function majoritySize(voters: number): number {
 
 /**
  * Returns the largest v such that a quorum of voters has a value ≥ v: the index that may be committed, the newest
- * answered round, the send time from which a lease counts. An empty majority beside another requires nothing (etcd:
+ * answered round, the end of the promises behind a lease. An empty majority beside another requires nothing (etcd:
  * quorum/majority.go). −Infinity without any voter.
  */
 export function quorumValue(quorum: Quorum, valueOf: (id: NodeId) => number): number {

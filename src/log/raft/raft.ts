@@ -6,7 +6,7 @@
 // - Requests for real votes leave after the candidate's own vote is on disk (core.ts says why).
 // - The promise behind the lease has its own counter (core.ticksSinceLeader), so a lost leader or a higher term does
 //   not void it. It binds the node's own vote as well: campaign() is refused while it lasts.
-// - No vote for an election timeout after a restart, as the promise is not on disk; single-voter groups excepted.
+// - Each follower names the length of its promise, stores it, and gives no vote for that long after a restart.
 // - The lease counts from the send time of the heartbeat round that a quorum answered, not from the answers' arrival.
 // - Appends carry an epoch that answers repeat, so a replaced member never inherits acknowledgements.
 // - A member that lost acknowledged entries is detected (progress.ts, follower.ts) instead of being probed forever.
@@ -129,6 +129,7 @@ export class RaftNode {
     for (const context of core.forwarded.tick(core.config.electionTicks)) core.readFailures.push(context);
     if (core.leadership === undefined) tickElection(core);
     else tickLeader(core, core.leadership);
+    core.reviewPromise();
     this.#advance();
   }
 
@@ -373,7 +374,7 @@ export class RaftNode {
   setRejoining(rejoining: boolean): void {
     const core = this.#core;
     if (core.rejoining && !rejoining) {
-      core.voteBlockedTicks = core.config.electionTicks;
+      core.voteBlockedTicks = Math.max(core.voteBlockedTicks, core.config.electionTicks);
       if (core.vote === 0) core.vote = core.leader === 0 ? core.id : core.leader;
     }
     if (rejoining) core.distrustSelf();
@@ -389,6 +390,11 @@ export class RaftNode {
     if (!core.log.persisted(term, index) || core.leadership === undefined) return;
     if (maybeCommit(core, core.leadership)) broadcastAppend(core, core.leadership);
     this.#advance();
+  }
+
+  /** Records that the write of Ready.promiseMs is on disk. */
+  promiseStored(ms: number): void {
+    this.#core.promise.stored(ms);
   }
 
   /**
@@ -422,6 +428,7 @@ export class RaftNode {
       core.forgetful.length > 0 ||
       core.restoreToHand !== undefined ||
       core.resetToHand !== undefined ||
+      core.promise.toHand !== undefined ||
       core.configurationsToHand ||
       core.log.hasEntriesToHand ||
       core.log.commit !== this.#readyCommit ||
@@ -445,6 +452,7 @@ export class RaftNode {
       softState,
       hardState: writesHardState ? hardState : undefined,
       reset,
+      promiseMs: core.promise.toHand,
       restore,
       configurations: core.configurationsToHand ? core.configurations.list : undefined,
       entries,
@@ -459,6 +467,7 @@ export class RaftNode {
     if (softState !== undefined) this.#readySoftState = softState;
     this.#readyCommit = core.log.commit;
     core.resetToHand = undefined;
+    core.promise.toHand = undefined;
     core.configurationsToHand = false;
     core.restoreToHand = undefined;
     core.messages = [];

@@ -26,11 +26,15 @@ export function startRound(core: RaftCore, leadership: Leadership): void {
   confirmReads(core, leadership);
 }
 
-/** Counts a follower's answer to `round` from the round's send time, however late or often it arrives. */
-export function roundAnswered(core: RaftCore, leadership: Leadership, progress: Progress, round: number): void {
+/** Counts a follower's answer to a round from the round's send time, however late or often it arrives. */
+export function roundAnswered(core: RaftCore, leadership: Leadership, progress: Progress, m: Message): void {
+  const round = m.context;
   if (round < progress.countedRoundMin) return;
   progress.ackedRound = Math.max(progress.ackedRound, round);
-  progress.leaseFromMs = Math.max(progress.leaseFromMs, leadership.roundTimes.sentMs(round));
+  // This node's drift bound is made for its own timeout, and would not cover a longer promise.
+  const promiseMs = Math.min(m.timeMs, core.promise.ownMs);
+  if (promiseMs > 0)
+    progress.promisedUntilMs = Math.max(progress.promisedUntilMs, leadership.roundTimes.sentMs(round) + promiseMs);
   confirmReads(core, leadership);
 }
 
@@ -49,12 +53,11 @@ function confirmReads(core: RaftCore, leadership: Leadership): void {
  */
 export function leaseUntilMs(core: RaftCore, leadership: Leadership): number {
   if (leadership.timeoutNowSent || !committedInTerm(core, leadership)) return -Infinity;
-  const fromMs = quorumValue(core.quorum, (id) => {
-    if (id === core.id) return leadership.roundSentMs;
-    return core.isMuted(id) ? -Infinity : (leadership.progress.get(id)?.leaseFromMs ?? -Infinity);
+  const untilMs = quorumValue(core.quorum, (id) => {
+    if (id === core.id) return leadership.roundSentMs + core.promise.ownMs;
+    return core.isMuted(id) ? -Infinity : (leadership.progress.get(id)?.promisedUntilMs ?? -Infinity);
   });
-  // Followers count their promise in ticks, and the first tick may come at once: subtract one.
-  return fromMs + (core.config.electionTicks - 1) * core.config.tickMs - core.config.leaseDriftMs;
+  return untilMs - core.config.leaseDriftMs;
 }
 
 function holdsLease(core: RaftCore, leadership: Leadership): boolean {

@@ -177,7 +177,7 @@ export function handleHeartbeatResponse(core: RaftCore, leadership: Leadership, 
   }
   progress.recentActive = true;
   nudge(core, leadership, progress, m);
-  roundAnswered(core, leadership, progress, m.context);
+  roundAnswered(core, leadership, progress, m);
 }
 
 /**

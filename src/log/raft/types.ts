@@ -78,7 +78,11 @@ export interface Message {
   readonly context: number;
   /** vote: true for a leadership transfer, which overrides the promise that followers gave the leader. */
   readonly transfer: boolean;
-  /** readIndexResponse: the leader's log time in ms, for judging expiry; filled in by the driver. */
+  /**
+   * Time in ms; its meaning depends on the type.
+   * - readIndexResponse: the leader's log time, for judging expiry; filled in by the driver.
+   * - heartbeatResponse: the follower's promise (promise.ts), from its receipt of the round. 0 renews no lease.
+   */
   readonly timeMs: number;
   /** snapshot: how to find and check the snapshot; opaque to the core. */
   readonly reference: Uint8Array;
@@ -111,6 +115,8 @@ export interface Ready {
   readonly reset?: LogBase | undefined;
   /** Configurations in the log after this Ready, if they changed. Persist in one write with `entries` or `reset`. */
   readonly configurations?: readonly ConfigurationAt[] | undefined;
+  /** Promise to persist, for RaftConfig.storedPromiseMs. The driver reports the write with RaftNode.promiseStored. */
+  readonly promiseMs?: number | undefined;
   /** Snapshot to restore, one at a time. The driver reports the result with RaftNode.restored or restoreFailed. */
   readonly restore?: SnapshotOffer | undefined;
   /** Entries to persist, replacing everything from entries[0].index on. */
@@ -187,6 +193,8 @@ export interface RaftConfig {
   readonly holdsCommit?: boolean;
   /** True when this node has run before: it gives no vote for one election timeout (except as the only voter). */
   readonly restarted: boolean;
+  /** Promise as last persisted (Ready.promiseMs), or 0: the node gives no vote for that long either. */
+  readonly storedPromiseMs: number;
   /** True while this node's log is not trusted (replaced member): it neither campaigns nor votes. */
   readonly rejoining: boolean;
   /**

@@ -87,7 +87,7 @@ export function keepLeading(node: Follower, ms: number, ids: readonly number[] =
     node.clock.pass(50);
     for (const id of ids) {
       const { term, context } = node.sentOf(MessageType.heartbeat).at(-1)!;
-      node.receive(MessageType.heartbeatResponse, id, { term, context });
+      node.receive(MessageType.heartbeatResponse, id, { term, context, timeMs: 450 });
     }
   }
 }

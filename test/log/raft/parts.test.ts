@@ -358,7 +358,7 @@ describe('progress', () => {
     progress.becomeReplicate();
     progress.sent(2, 50);
     progress.ackedRound = 4;
-    progress.leaseFromMs = 100;
+    progress.promisedUntilMs = 100;
     progress.reset(12, 1, 6);
     expect(progress).toMatchObject({
       match: 0,
@@ -366,7 +366,7 @@ describe('progress', () => {
       state: 'probe',
       epoch: 1,
       ackedRound: 0,
-      leaseFromMs: -Infinity,
+      promisedUntilMs: -Infinity,
     });
     expect(progress.countedRoundMin).toBe(7);
     expect([progress.inflights.count, progress.paused]).toEqual([0, false]);
@@ -471,6 +471,7 @@ function nodeOver(disk: SimDisk, id: number, voters: readonly number[], election
     unsyncedBytesMax: 1 << 20,
     readConsistency: 'lease',
     restarted: true,
+    storedPromiseMs: 0,
     rejoining: false,
     random: () => 0,
   });

@@ -1,5 +1,5 @@
 // Random groups of 1 to 5 under loss, duplication, reordering, partitions, slow disks, crashes that lose what was not
-// persisted, transfers, logs that are cut at random, so that followers far behind start from snapshots, and members
+// persisted, transfers, changed timeouts, logs that are cut at random, so that followers far behind start from snapshots, and members
 // that come, vote and go, any number of them in one change. Removed nodes go on running, and must disturb nothing.
 // After every step what Raft promises is checked (thesis figure 3.2), and at the end, with the network whole and
 // everybody up, progress. A failure prints its seed; seeds that once failed run first.
@@ -10,13 +10,14 @@ import { decodeConfiguration, type ConfigurationAt } from '../../../src/base/con
 import { Prng } from '../../../src/base/prng.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
-import type { Entry, Message, RaftConfig, Ready, SnapshotOffer } from '../../../src/log/raft/types.ts';
+import type { Entry, Message, Ready, SnapshotOffer } from '../../../src/log/raft/types.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { MEMBERSHIP_BUGS } from './membership-bugs.ts';
-import { addressOf, SimNode, startOf, textEntry } from './sim-node.ts';
+import { addressOf, type NodeConfig, SimNode, startOf, textEntry } from './sim-node.ts';
 
 const RUNS = Number(process.env['RAFT_RUNS'] ?? 400);
 const STEPS = 3_000;
+const ELECTION_TICKS = [3, 6, 10];
 const TICK_MS = 100;
 /** Nodes that there ever are in a group. */
 const NODES_MAX = 8;
@@ -51,11 +52,13 @@ class World {
   changes = 0;
   published = 0;
   readonly #cuts: boolean;
+  /** True if each restart draws the node's election timeout anew. */
+  readonly #mixesTimeouts: boolean;
   /** Of a step in a hundred thousand: how often the members change. */
   readonly #changeChance: number;
   readonly #voters: readonly number[];
   readonly #sees: 'handed-over' | 'durable';
-  readonly #config: (id: number) => Omit<RaftConfig, 'storage' | 'restarted' | 'rejoining'>;
+  readonly #config: (id: number) => NodeConfig;
 
   constructor(seed: number) {
     this.prng = new Prng(seed);
@@ -68,7 +71,8 @@ class World {
     const readConsistency = this.prng.pick(['lease', 'quorum'] as const);
     this.#sees = this.prng.pick(['handed-over', 'durable'] as const);
     const appendBytesMax = this.prng.pick([60, 200, 1 << 20]);
-    const electionTicks = this.prng.pick([3, 6, 10]);
+    const electionTicks = this.prng.pick(ELECTION_TICKS);
+    this.#mixesTimeouts = this.prng.chance(0.5);
     const inflightMessagesMax = this.prng.pick([1, 3, 256]);
     const holdsCommit = this.prng.chance(0.5);
     this.#cuts = this.prng.chance(0.7);
@@ -264,7 +268,7 @@ class World {
   }
 
   #restart(node: SimNode): void {
-    node.restart();
+    node.restart(this.#mixesTimeouts ? { electionTicks: this.prng.pick(ELECTION_TICKS) } : {});
     this.#nextTickMs.set(node.id, this.#nowMs + this.prng.below(TICK_MS));
   }
 

@@ -136,6 +136,12 @@ export class ScriptRunner {
     crash: ([id]) => this.#node(id).crash(),
     /** `restart 2 loading`: until `restored-own` says that its state is there. */
     restart: ([id, how]) => this.#restart(this.#node(id), false, how === 'loading'),
+    /** `restart-with 2 30`: with an election timeout of 30 ticks. */
+    'restart-with': ([id, ticks]) => {
+      this.#node(id).restart({ electionTicks: Number(ticks) });
+      this.#commits.delete(Number(id));
+    },
+    promise: ([id]) => this.#print(`${id} has stored a promise of ${this.#node(id).disk.promiseMs} ms`),
     /** `restart-without 2 1`: the newest entry of its log, which was on its disk, is gone. */
     'restart-without': ([id, count]) => {
       this.#node(id).restart({ lost: Number(count) });
@@ -402,7 +408,7 @@ export class ScriptRunner {
       hint: field('hint'),
       context: field('context'),
       transfer: options.has('transfer'),
-      timeMs: 0,
+      timeMs: field('promise'),
       reference: Buffer.from(options.get('reference') ?? ''),
     };
     this.#node(to).raft.step(message, this.#nowMs);

@@ -21,8 +21,12 @@ import type {
   SnapshotOffer,
 } from '../../../src/log/raft/types.ts';
 
+/** Part of a node's configuration that does not come from its disk. */
+export type NodeConfig = Omit<RaftConfig, 'storage' | 'restarted' | 'storedPromiseMs' | 'rejoining'>;
+
 interface Contents {
   hardState: HardState;
+  promiseMs: number;
   base: LogBase;
   /** Behind the base. */
   entries: Entry[];
@@ -31,6 +35,7 @@ interface Contents {
 
 const empty = (): Contents => ({
   hardState: { term: 0, vote: 0, commit: 0 },
+  promiseMs: 0,
   base: LOG_START,
   entries: [],
   configurations: undefined,
@@ -69,6 +74,10 @@ export class SimDisk implements RaftStorage {
 
   get hardState(): HardState {
     return this.#visible.hardState;
+  }
+
+  get promiseMs(): number {
+    return this.#durable.promiseMs;
   }
 
   get base(): LogBase {
@@ -152,6 +161,7 @@ export class SimDisk implements RaftStorage {
 
 function write(contents: Contents, ready: Ready): void {
   if (ready.hardState !== undefined) contents.hardState = ready.hardState;
+  if (ready.promiseMs !== undefined) contents.promiseMs = ready.promiseMs;
   if (ready.configurations !== undefined) contents.configurations = ready.configurations;
   if (ready.reset !== undefined) {
     contents.base = ready.reset;
@@ -167,7 +177,7 @@ function write(contents: Contents, ready: Ready): void {
 export class SimNode {
   readonly id: number;
   readonly disk: SimDisk;
-  readonly #config: Omit<RaftConfig, 'storage' | 'restarted' | 'rejoining'>;
+  readonly #config: NodeConfig;
   raft: RaftNode;
   up = true;
   /** Readies whose writes are under way. */
@@ -178,11 +188,11 @@ export class SimNode {
   /** What the driver is at. */
   restoring: SnapshotOffer | undefined;
 
-  constructor(config: Omit<RaftConfig, 'storage' | 'restarted' | 'rejoining'>, sees: 'handed-over' | 'durable') {
+  constructor(config: NodeConfig, sees: 'handed-over' | 'durable') {
     this.id = config.id;
     this.#config = config;
     this.disk = new SimDisk(sees);
-    this.raft = new RaftNode({ ...config, storage: this.disk, restarted: false, rejoining: false });
+    this.raft = new RaftNode({ ...config, storage: this.disk, restarted: false, storedPromiseMs: 0, rejoining: false });
   }
 
   /** The driver is done with what it restores. False when there is nothing. */
@@ -215,6 +225,7 @@ export class SimNode {
     const ready = this.writes.shift();
     if (ready === undefined) return undefined;
     this.disk.persist(ready);
+    if (ready.promiseMs !== undefined) this.raft.promiseStored(ready.promiseMs);
     const last = ready.entries[ready.entries.length - 1];
     if (last !== undefined) this.raft.persisted(last.term, last.index);
     return { ready, messages: ready.messagesAfterPersist };
@@ -227,7 +238,7 @@ export class SimNode {
     this.disk.lose();
   }
 
-  restart(options: { wiped?: boolean; loading?: boolean; lost?: number } = {}): void {
+  restart(options: { wiped?: boolean; loading?: boolean; lost?: number; electionTicks?: number } = {}): void {
     if (options.wiped === true) this.disk.wipe();
     if (options.lost !== undefined) this.disk.forget(options.lost);
     this.rejoining = options.wiped === true;
@@ -237,7 +248,9 @@ export class SimNode {
       ...this.#config,
       configurations,
       storage: this.disk,
+      electionTicks: options.electionTicks ?? this.#config.electionTicks,
       restarted: true,
+      storedPromiseMs: this.disk.promiseMs,
       rejoining: this.rejoining,
       loading: options.loading === true,
     });
