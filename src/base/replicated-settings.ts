@@ -8,11 +8,20 @@
 // - Snapshots and the digest use the order of REPLICATED_SETTING_NAMES: only add names, at its end, and give each
 //   its machine version in src/old/settings.ts.
 // - The class has fields only: its keys are the settings.
+// - A joint setting is UNDECIDED until the members' configurations have decided it together
+//   (src/server/config/joint-settings.ts). Each node goes by its own value meanwhile, as in a log that lacks the setting.
 // - SCRIPT_CEILING describes this cluster's members. It is no directive, and never goes to a standby or another shard,
 //   so only `stateNamesAt` lists it.
 import { hasAllEventClasses, hasSetting, isImpliedSetting } from '../old/settings.ts';
 import { assert } from './assert.ts';
-import { BULK_BYTES_DEFAULT, MiB, ONCE_BYTES_MAX, ONCE_REPLY_BYTES_MAX, RECORD_BYTES_MAX } from './limits.ts';
+import {
+  BULK_BYTES_DEFAULT,
+  DATABASES_MAX,
+  MiB,
+  ONCE_BYTES_MAX,
+  ONCE_REPLY_BYTES_MAX,
+  RECORD_BYTES_MAX,
+} from './limits.ts';
 import { SCRIPT_STEPS_DEFAULT } from './record-budgets.ts';
 import { NOTIFICATION_CLASSES_MAX, olderClassesOf } from './notification-classes.ts';
 
@@ -21,6 +30,9 @@ export const IDMP_DEFAULT = 100;
 
 /** Longest value of `reliable-pops`, with its spaces. Each pop may be matched against all of it. */
 export const RELIABLE_POPS_BYTES_MAX = 4096;
+
+/** Value of a joint setting that the cluster has not decided. */
+export const UNDECIDED = -1;
 
 export class ReplicatedSettings {
   /** Longest string that APPEND and SETRANGE may make, in bytes. */
@@ -71,6 +83,14 @@ export class ReplicatedSettings {
   'admin-scope' = 0;
   /** Glob patterns of the keys whose popped elements are kept, joined by single spaces; a character is a byte. '': off. */
   'reliable-pops' = '';
+  /** Seconds of history that snapshotters keep; 0: all of it. Apply reads neither this nor the other joint settings. */
+  'snapshot-retention' = UNDECIDED;
+  /** Index in NO_OR_YES. The directive's `auto` is UNDECIDED. */
+  'backup-encryption' = UNDECIDED;
+  'memcached-database' = UNDECIDED;
+  'memcached-maxmemory' = UNDECIDED;
+  /** Index in NO_OR_YES. */
+  'cluster-enabled' = UNDECIDED;
   /** Bytes that a script may allocate until its record's first write; 0: no limit of its own. The leader sets it. */
   'script-bytes-ceiling' = 0;
 }
@@ -102,6 +122,27 @@ export const ADMIN_SCOPES = ['node', 'cluster'] as const;
 export type AdminScope = (typeof ADMIN_SCOPES)[number];
 
 export const NO_OR_YES = ['no', 'yes'] as const;
+export const NO = NO_OR_YES.indexOf('no');
+export const YES = NO_OR_YES.indexOf('yes');
+
+/** Settings whose first value comes from the configurations of all members, and not from the leader's alone. */
+export const JOINT_SETTING_NAMES = [
+  'snapshot-retention',
+  'backup-encryption',
+  'memcached-database',
+  'memcached-maxmemory',
+  'cluster-enabled',
+] as const;
+export type JointSettingName = (typeof JOINT_SETTING_NAMES)[number];
+
+export const isJointSetting = (name: string): name is JointSettingName =>
+  (JOINT_SETTING_NAMES as readonly string[]).includes(name);
+
+/** First name in the record by which a leader decides joint settings. That record changes only undecided ones. */
+export const JOINT_DECISION = 'joint-decision';
+
+/** Returns whether the setting describes the cluster's own backup. A standby has a backup too, and may change these. */
+export const isBackupSetting = (name: string): boolean => name === 'snapshot-retention' || name === 'backup-encryption';
 
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
 export type IntegerSettingName = Exclude<ReplicatedSettingName, 'reliable-pops'>;
@@ -128,6 +169,7 @@ export const REPLICATED_SETTING_KEYWORDS: Readonly<Partial<Record<ReplicatedSett
   'reply-forms': REPLY_FORMS,
   'search-approximate': NO_OR_YES,
   'admin-scope': ADMIN_SCOPES,
+  'backup-encryption': NO_OR_YES,
 };
 
 export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
@@ -159,6 +201,7 @@ export const REPLICATED_SETTING_NAMES: readonly ReplicatedSettingName[] = [
   'search-approximate',
   'admin-scope',
   'reliable-pops',
+  ...JOINT_SETTING_NAMES,
 ];
 
 export interface ReplicatedSettingRange {
@@ -198,6 +241,11 @@ export const REPLICATED_SETTING_RANGES: Readonly<Record<IntegerSettingName, Repl
   'set-max-listpack-value': ANY_COUNT,
   'search-approximate': { min: 0, max: 1 },
   'admin-scope': { min: 0, max: ADMIN_SCOPES.length - 1 },
+  'snapshot-retention': { min: UNDECIDED, max: INT_MAX },
+  'backup-encryption': { min: UNDECIDED, max: YES },
+  'memcached-database': { min: UNDECIDED, max: DATABASES_MAX - 1 },
+  'memcached-maxmemory': { min: UNDECIDED, max: Number.MAX_SAFE_INTEGER },
+  'cluster-enabled': { min: UNDECIDED, max: YES },
 };
 
 /** Older names that Redis accepts. */

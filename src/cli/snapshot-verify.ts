@@ -1,7 +1,7 @@
 // Runs `holdfast snapshot verify`: restores from the backup in memory, names every fault that it meets, and records
 // the result in the store.
 import { OperationalError } from '../base/errors.ts';
-import { type ObjectStore, readObject, severalAtOnce } from '../base/interfaces/object-store.ts';
+import { type ObjectStore, severalAtOnce } from '../base/interfaces/object-store.ts';
 import { chooseStore, type StoreChoice } from '../node/store-options.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, rateText, sizeText } from '../platform/terminal.ts';
@@ -22,7 +22,7 @@ import { isSnapshotError, partOf, soundSnapshots, type SoundSnapshot } from '../
 import { readVerification, verificationKey, writeVerification } from '../snapshots/archive/verification-record.ts';
 import { finished } from '../snapshots/restore/promised-jobs.ts';
 import { type ReadSegment, segmentReader } from '../snapshots/restore/sources.ts';
-import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
+import { isEncryptedObject } from '../snapshots/stores/encrypted-store.ts';
 import { takeMemoryAndTier } from './memory-guard.ts';
 import { type CopyOrder, SecondCopy, type IncrementalCopy } from './second-copy.ts';
 
@@ -114,7 +114,7 @@ async function record(
 async function isEncrypted(store: ObjectStore, { segments, snapshots }: Catalog): Promise<boolean> {
   const key = segments.at(-1)?.key;
   if (key === undefined) return snapshots.some(({ lacksKey }) => lacksKey === true);
-  return objectKeyId(await readObject(store, key, { range: { from: 0, to: ENCRYPTED_HEADER_BYTES } })) !== undefined;
+  return isEncryptedObject(store, key);
 }
 
 /** Restores from each snapshot with the code of `holdfast restore`, but continues after faults. */

@@ -5,6 +5,7 @@ import type { RespPublisher } from '../client/resp-publisher.ts';
 import type { ArchiveOrder } from '../node/snapshotter/child.ts';
 import { UNARCHIVED_EXIT_CODE, warnOfUnarchived, warnOfUnchecked } from '../node/snapshotter/unarchived.ts';
 import { exitDespiteHungCalls } from '../platform/exit.ts';
+import type { PolicyKeeper } from '../snapshots/snapshotter/policy-keeper.ts';
 import type { Snapshotter } from '../snapshots/snapshotter/snapshotter.ts';
 import type { TailArchiver, TailState } from '../snapshots/snapshotter/tail-archiver.ts';
 
@@ -34,12 +35,13 @@ function runTail(
  * Ends with the node, and archives what the node orders during its stop. Ctrl-C and systemd signal this process
  * together with the node, so a signal ends it only if no order follows.
  */
-export function stopWithNode(stoppable: Stoppable): void {
+export function stopWithNode(stoppable: Stoppable, policy: PolicyKeeper): void {
   let tail: TailArchiver | undefined;
   const exit = (): never => exitDespiteHungCalls(0);
   process.stdin.on('end', exit).on('error', exit);
   for (const signal of SIGNALS) process.on(signal, () => setTimeout(() => tail ?? exit(), NODES_MS));
-  process.on('message', ({ index }: ArchiveOrder) => {
+  process.on('message', ({ index, encryption }: ArchiveOrder) => {
+    policy.follow(encryption);
     if (tail === undefined) {
       tail = stoppable.snapshotter.stopForTail();
       // A message fails only if the node has ended.

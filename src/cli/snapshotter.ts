@@ -4,6 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
+import { keptSeconds } from '../base/backup-policy.ts';
 import type { ClusterRecord } from '../base/cluster-record.ts';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
@@ -24,7 +25,8 @@ import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
 import { CHILD_VARIABLE, PASSWORD_VARIABLE, snapshotterName } from '../node/snapshotter/child.ts';
 import { SnapshotterMembers } from '../node/snapshotter/members.ts';
-import { clusterIdOf, encryptionKeyId, type NodeStore, nodeStoreOf, openNodeStore } from '../node/store-options.ts';
+import { storedEncryption } from '../node/snapshotter/stored-encryption.ts';
+import { backupKeysOf, clusterIdOf, type NodeStore, nodeStoreOf, openNodeStore } from '../node/store-options.ts';
 import { checkCommandStore, storePlaceOf } from '../node/store-spelling.ts';
 import { peerTlsFrom } from '../node/tls-identity.ts';
 import { VERSION } from '../node/version.ts';
@@ -43,6 +45,7 @@ import { RestoreFile } from '../snapshots/format/restore-files.ts';
 import { NotedRecord } from '../snapshots/install/noted-record.ts';
 import { seedsIn, usableMeta } from '../snapshots/install/snapshot-files.ts';
 import { VerifiedSnapshot } from '../snapshots/install/verified-snapshot.ts';
+import { PolicyKeeper } from '../snapshots/snapshotter/policy-keeper.ts';
 import type { SnapshotNodes } from '../snapshots/snapshotter/puller.ts';
 import { originOf, RecordKeeper } from '../snapshots/snapshotter/record-keeper.ts';
 import type { SnapshotterRules } from '../snapshots/snapshotter/snapshotter-options.ts';
@@ -84,28 +87,34 @@ function usableStoreOf(loaded: LoadedConfig, isChild: boolean): NodeStore {
   return store;
 }
 
-export async function snapshotter(file: string | undefined, directives: readonly string[]): Promise<void> {
-  const loaded = loadConfig(nodeConfigFiles, file, directives);
-  const { values } = loaded;
-  const isChild = process.env[CHILD_VARIABLE] !== undefined;
-  const store = usableStoreOf(loaded, isChild);
+function knownClusterIdOf(values: ConfigValues): string {
   const clusterId = clusterIdOf(values);
-  if (clusterId === undefined) {
-    throw new OperationalError(
-      'CONFIG',
-      `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
-    );
-  }
-  tuneCollector(values);
-  lowerPriority();
-  dieFirstWithoutMemory();
-  const logger = new PinoLogger({
+  if (clusterId !== undefined) return clusterId;
+  throw new OperationalError(
+    'CONFIG',
+    `cluster-id: the cluster is unknown, as ${path.resolve(values.dir)} has no identity.json; set cluster-id`,
+  );
+}
+
+const loggerOf = (values: ConfigValues): PinoLogger =>
+  new PinoLogger({
     level: values.loglevel,
     format: values['log-format'],
     logfile: values.logfile,
     node: values['node-id'],
     thread: 'snapshotter',
   });
+
+export async function snapshotter(file: string | undefined, directives: readonly string[]): Promise<void> {
+  const loaded = loadConfig(nodeConfigFiles, file, directives);
+  const { values } = loaded;
+  const isChild = process.env[CHILD_VARIABLE] !== undefined;
+  const store = usableStoreOf(loaded, isChild);
+  const clusterId = knownClusterIdOf(values);
+  tuneCollector(values);
+  lowerPriority();
+  dieFirstWithoutMemory();
+  const logger = loggerOf(values);
   const clock = new NodeClock();
   const entropy = new NodeEntropy();
   const members = new SnapshotterMembers(values, process.env[PASSWORD_VARIABLE]);
@@ -120,8 +129,17 @@ export async function snapshotter(file: string | undefined, directives: readonly
     open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
     token: sha256(Buffer.from(name)),
   };
-  const plain = store.isOwn ? undefined : await openNodeStore({ ...store, keyFile: '' }, logger);
-  const record = plain && recordKeeperOf(plain, clusterId, values, isChild, logger);
+  const plain = await openNodeStore({ ...store, keyFile: '' }, logger);
+  const record = store.isOwn ? undefined : recordKeeperOf(plain, clusterId, values, isChild, logger);
+  const keys = backupKeysOf(values);
+  const policy = new PolicyKeeper({
+    logger,
+    isOwnStore: store.isOwn,
+    hasKeys: keys !== undefined,
+    plain: keys?.plain === 'readable' ? plain : undefined,
+    lineSeconds: isChild || !loaded.sources.has('snapshot-retention') ? undefined : values['snapshot-retention'],
+    storedEncryption: () => storedEncryption(plain, clusterId),
+  });
   const making = new Snapshotter({
     clusterId,
     store: await openNodeStore(store, logger),
@@ -132,13 +150,14 @@ export async function snapshotter(file: string | undefined, directives: readonly
     logger,
     definition: DEFINITION,
     release: VERSION,
-    encryptionKeyId: encryptionKeyId(values),
+    encryptionKeyId: keys?.newest.id ?? null,
+    policy,
     sha256,
     rules: store.isOwn ? ownRulesOf(loaded) : rulesOf(loaded),
     nodes: values['snapshot-source'] === 'node' ? nodes : undefined,
     // Whoever starts a snapshotter apart from the nodes wants that one to work.
     identity: store.isOwn ? undefined : { name, rank: isChild ? 2 : 1 },
-    successors: plain && new SuccessorWatch(plain, clusterId, logger),
+    successors: store.isOwn ? undefined : new SuccessorWatch(plain, clusterId, logger),
     record,
     verified: isChild ? new VerifiedSnapshot(values.dir, logger) : undefined,
     spareBytes,
@@ -169,7 +188,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
     recorded,
     fail: (thrown: unknown) => fail(logger, thrown),
   };
-  if (isChild) stopWithNode(stoppable);
+  if (isChild) stopWithNode(stoppable, policy);
   else stopAtSignal(stoppable, values['shutdown-timeout'] * 1000);
   logger.info({ cluster: clusterId, pid: process.pid }, 'snapshotter started');
   await recorded.then(() => making.run()).catch(stoppable.fail);
@@ -219,7 +238,6 @@ async function keepRecord(record: RecordKeeper): Promise<void> {
 }
 
 function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
-  const retention = values['snapshot-retention'];
   const schedule = { logBytes: values['snapshot-log-bytes'], intervalMs: values['snapshot-interval'] * 1000 };
   return {
     ...schedule,
@@ -227,7 +245,7 @@ function rulesOf({ values, sources }: LoadedConfig): SnapshotterRules {
     archiveIntervalMs: values['archive-interval-seconds'] * 1000,
     bytesPerSecond: values['snapshot-bytes-per-second'],
     retention: {
-      windowMs: retention === 0 ? Infinity : retention * 1000,
+      windowMs: 1000 * keptSeconds(values['snapshot-retention']),
       snapshotsMin: SNAPSHOTS_MIN,
       unpublishedMs: UNPUBLISHED_MS,
       schedule,

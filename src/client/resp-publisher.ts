@@ -1,5 +1,6 @@
 // Publisher over client connections. Publishes through the node beside the snapshotter or, if that one cannot,
 // another member. Reports to all, so that INFO is right everywhere and any member can take BGSAVE.
+import { backupPolicyFrom, strictestPolicy } from '../base/backup-policy.ts';
 import { isCount } from '../base/checks.ts';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { greatest, least } from '../base/extremes.ts';
@@ -140,6 +141,7 @@ export class RespPublisher implements Publisher {
     const archiveIndexes = recent.flatMap(({ orders, fault: error, answeredMs }) =>
       error === '' && answeredMs > beganMs - REPORT_MS_MAX ? (orders.archiveIndex ?? []) : [],
     );
+    const policy = strictestPolicy(recent.flatMap(({ orders }) => orders.policy ?? []));
     return {
       snapshotIndexMin: greatest(recent.map(({ orders }) => orders.snapshotIndexMin)),
       ...(dueIndex > 0 && { dueIndex }),
@@ -148,6 +150,7 @@ export class RespPublisher implements Publisher {
       ...(publishedIndex > 0 && { publishedIndex }),
       ...(others.length > 0 && { others }),
       ...(archiveIndexes.length > 0 && { archiveIndex: greatest(archiveIndexes) }),
+      ...(policy && { policy }),
     };
   }
 
@@ -278,8 +281,8 @@ function ordersFrom(json: string): SnapshotterOrders {
   } catch (thrown) {
     throw new OperationalError('PEER', `HOLDFAST SNAPSHOTTER was answered with invalid JSON: ${errorText(thrown)}`);
   }
-  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, publishedIndex, others, archiveIndex } = (orders ??
-    {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
+  const { snapshotIndexMin, dueIndex, isForRestart, logBytesMax, publishedIndex, others, archiveIndex, policy } =
+    (orders ?? {}) as Partial<Record<keyof SnapshotterOrders, unknown>>;
   return {
     snapshotIndexMin: typeof snapshotIndexMin === 'number' ? snapshotIndexMin : 0,
     dueIndex: typeof dueIndex === 'number' ? dueIndex : 0,
@@ -288,6 +291,7 @@ function ordersFrom(json: string): SnapshotterOrders {
     publishedIndex: isCount(publishedIndex) ? publishedIndex : 0,
     others: Array.isArray(others) ? (others as OtherSnapshotter[]) : [],
     ...(isCount(archiveIndex) && { archiveIndex }),
+    policy: backupPolicyFrom(policy),
   };
 }
 

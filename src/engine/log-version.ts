@@ -8,7 +8,7 @@
 //   floor. Until then this node serves nothing and logs nothing else, whoever leads.
 // - It does so only once everything in its log is applied here: that may include an entry that raises the version.
 // - Settings that come with the new version begin with the values of that leader's configuration, in the entry that
-//   raises it. Those that would change what existing clients see keep the old behaviour.
+//   raises it. Those that would change what existing clients see keep the old behaviour, and joint ones stay undecided.
 // - While any member has machine-version-hold, only `finish` raises the version further. The entry that does so is the
 //   only record of that order, so the next release's version is held again.
 import { least } from '../base/extremes.ts';
@@ -16,7 +16,13 @@ import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { EngineLink, MemberVersion, RaftRole } from '../base/interfaces/link.ts';
 import { isBelowFloor, MACHINE_VERSION_FLOOR } from '../base/machine-version.ts';
-import { isReplicatedSetting, isScriptCeilingAt, isSettingAt, settingValueAt } from '../base/replicated-settings.ts';
+import {
+  isJointSetting,
+  isReplicatedSetting,
+  isScriptCeilingAt,
+  isSettingAt,
+  settingValueAt,
+} from '../base/replicated-settings.ts';
 import { entryOfNobody } from './batches.ts';
 import { makeBootstrapEntry, type Bootstrap } from './machine/bootstrap.ts';
 import { MACHINE_VERSION, type Machine } from './machine/machine.ts';
@@ -221,7 +227,7 @@ function commonVersion(members: readonly MemberVersion[] | undefined): number {
 function settingsGained(settings: Bootstrap['settings'], from: number, to: number): Bootstrap['settings'] {
   const added = settings.filter(([name]) =>
     isReplicatedSetting(name)
-      ? isSettingAt(to, name) && !isSettingAt(from, name) && !KEPT_OLD.includes(name)
+      ? isSettingAt(to, name) && !isSettingAt(from, name) && !KEPT_OLD.includes(name) && !isJointSetting(name)
       : isScriptCeilingAt(to, name),
   );
   return [

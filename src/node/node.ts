@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
 import { getHeapStatistics } from 'node:v8';
+import type { BackupEncryption } from '../base/backup-policy.ts';
 import { LocalFault } from '../base/assert.ts';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
@@ -13,7 +14,7 @@ import type { Timer } from '../base/interfaces/clock.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { NodeStalls } from '../base/interfaces/stall-meter.ts';
 import { SMALL_LIMIT_BYTES, snapshotterBeside } from '../base/memory-needs.ts';
-import { REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
+import { isJointSetting, REPLICATED_SETTING_NAMES, SCRIPT_CEILING } from '../base/replicated-settings.ts';
 import { migrate } from '../client/migration.ts';
 import type { PreviousProcess } from '../engine/previous-process.ts';
 import { Engine } from '../engine/engine.ts';
@@ -76,7 +77,7 @@ import { SnapshotterDuty } from './snapshotter/duty.ts';
 import { FinalArchive, type OwnSnapshotter } from './snapshotter/final-archive.ts';
 import { isOfLogin, ownClientAddress } from './snapshotter/members.ts';
 import { warnOfUnchecked } from './snapshotter/unarchived.ts';
-import { adoptStore, nodeStoreOf, openNodeStore } from './store-options.ts';
+import { adoptStore, keyFingerprintOf, nodeStoreOf, openNodeStore } from './store-options.ts';
 import { threadCpuMs, watchProcessorShare } from './thread-activity.ts';
 import { nodeTierOf } from './tiers.ts';
 import { VERSION } from './version.ts';
@@ -296,8 +297,15 @@ export class Node {
     config.onChange((changed) => {
       if ([...changed].some(isOfLogin)) child?.send();
     });
+    const encryption = (): BackupEncryption => server.joint.backupPolicy.encryption;
     const newChild = (): SnapshotterChild =>
-      (child = new SnapshotterChild(this.#childArgs(ready), config.values, this.#logger, this.#processPassword));
+      (child = new SnapshotterChild(
+        this.#childArgs(ready),
+        config.values,
+        this.#logger,
+        this.#processPassword,
+        encryption,
+      ));
     if (!values.snapshotter) {
       if (!store.isOwn) this.#backup = { own: archivesAtStop ? { name: undefined, process: newChild() } : undefined };
       return;
@@ -380,6 +388,7 @@ export class Node {
       collectGarbage,
       heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
+      keyFingerprint: keyFingerprintOf(config.values, this.#logger),
       processPassword: this.#processPassword,
       migrate: (migration, done) => {
         const password = machine.users.isDefaultSet ? this.#processPassword : undefined;
@@ -442,7 +451,9 @@ export class Node {
         databases: values.databases,
         hashKey: randomBytes(16),
         settings: [
-          ...REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
+          ...REPLICATED_SETTING_NAMES.map(
+            (name) => [name, isJointSetting(name) ? server.joint.founding[name] : config.seed()[name]] as const,
+          ),
           [SCRIPT_CEILING, server.scriptCeiling.lowestBytes],
         ],
       }),

@@ -6,7 +6,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { DataDirMember } from '../log/disk/identity-file.ts';
-import { readEncryptionKeys } from '../platform/encryption-keys.ts';
+import { type EncryptionKeys, readEncryptionKeys } from '../platform/encryption-keys.ts';
 import { hasOption, takeOption } from '../platform/options.ts';
 import { hasOwnStore, type LoadedConfig } from '../server/config/config-file.ts';
 import type { ConfigValues } from '../server/config/directives.ts';
@@ -77,10 +77,20 @@ async function openStore(
   });
 }
 
-/** Returns the key for new objects; null: they are not encrypted. */
-export function encryptionKeyId(values: Readonly<ConfigValues>): string | null {
+/** Returns undefined if no key file is set. */
+export function backupKeysOf(values: Readonly<ConfigValues>): EncryptionKeys | undefined {
   const file = values['object-store-key-file'];
-  return file === '' ? null : readEncryptionKeys(file).newest.id;
+  return file === '' ? undefined : readEncryptionKeys(file);
+}
+
+/** See ServerOptions. A node serves without its keys, so a bad file is only logged. */
+export function keyFingerprintOf(values: Readonly<ConfigValues>, logger: Logger): string | undefined {
+  try {
+    return backupKeysOf(values)?.fingerprint;
+  } catch (thrown) {
+    logger.warn({ reason: errorText(thrown) }, 'the keys of the backup cannot be read');
+    return undefined;
+  }
 }
 
 export interface StoreChoice {

@@ -22,6 +22,11 @@ const VERSIONS: ReadonlyMap<string, number> = new Map([
   ['search-approximate', 12],
   ['admin-scope', 14],
   ['reliable-pops', 15],
+  ['snapshot-retention', 18],
+  ['backup-encryption', 18],
+  ['memcached-database', 18],
+  ['memcached-maxmemory', 18],
+  ['cluster-enabled', 18],
 ]);
 
 export const settingVersion = (name: string): number => VERSIONS.get(name) ?? 1;

@@ -8,6 +8,7 @@
 // The last key encrypts, all decrypt. To rotate, append a line; remove one only when no object uses its id any more.
 // The line `plain` allows unencrypted objects, for stores that have some from before the first key. Without it they are
 // refused, since anyone with write access could forge them.
+import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { savedText } from './text-file.ts';
@@ -53,6 +54,13 @@ export class EncryptionKeys {
     this.ids = [...keys.keys()];
     this.newest = newest;
     this.#keys = keys;
+  }
+
+  /** Hash of all keys with their ids, in their order. */
+  get fingerprint(): string {
+    const hash = createHash('sha256');
+    for (const [id, key] of this.#keys) hash.update(`${id} `).update(key);
+    return hash.digest('hex');
   }
 
   byId(id: string): Uint8Array | undefined {

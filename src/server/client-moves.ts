@@ -169,7 +169,7 @@ export class ClientMoves {
       !hasMovers ||
       group.others.length === 0 ||
       values['shutdown-moves-clients'] === 'no' ||
-      values['cluster-enabled']
+      options.config.clusterEnabled
     )
       return done();
     const deadlineMs = this.#server.monotonicMs() + waitMs;

@@ -116,6 +116,8 @@ export interface ServerOptions {
   readonly heapBytes?: number;
   /** A snapshotter runs beside this node, or may do so later. */
   readonly hasSnapshotter?: boolean;
+  /** Text that is the same for the same keys of the backup. Absent if this node has none. */
+  readonly keyFingerprint?: string | undefined;
   readonly tls?: (() => TlsFacts) | undefined;
   /** Returns whether this node's certificate is valid for the name or address. */
   readonly certifies?: (host: string) => boolean;

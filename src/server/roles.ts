@@ -50,13 +50,11 @@ export class Roles implements RoleApi {
   }
 
   modeOf(session: SessionId | undefined): ServerMode {
-    const {
-      config: { values },
-    } = this.#server.options;
+    const { values, clusterEnabled } = this.#server.options.config;
     const port =
       session === undefined ? undefined : this.#server.sessions.get(session.id)?.socket.localAddr.split(':').at(-1);
     if (values['sentinel-port'] !== 0 && port === String(values['sentinel-port'])) return 'sentinel';
-    return values['cluster-enabled'] ? 'cluster' : 'standalone';
+    return clusterEnabled ? 'cluster' : 'standalone';
   }
 
   stateChanged(): void {

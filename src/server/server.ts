@@ -32,6 +32,7 @@ import { guarded, listenerFaultsOf, type ListenerFaults, ServerListener } from '
 import { Availability } from './availability.ts';
 import { ClientMoves } from './client-moves.ts';
 import { logRoomOf } from './config/relations.ts';
+import { JointSettings } from './config/joint-settings.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { EffectStream } from './effects/effect-stream.ts';
 import { Eviction } from './eviction.ts';
@@ -145,6 +146,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly access: AccessQuestions;
   readonly accounts: Accounts;
   readonly alerts: Alerts;
+  readonly joint: JointSettings;
   readonly local: LocalCommands;
   readonly watching: CommandWatch;
   readonly effects: EffectStream;
@@ -215,6 +217,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       logBytesMax: () => (this.group.hasWitness ? 0 : logRoomOf(options.config.values)),
       wish: () => this.engine.logQuota.wish,
       restartCost: this.restartCost,
+      policy: () => this.joint.backupPolicy,
     });
     this.questions.answerWith(REPLACE_TOPIC, (index) => void this.snapshots.replace(index));
     this.divergence = new Healing(this, this.#gaps, (index) => this.replaceSnapshot(index));
@@ -222,6 +225,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.access = new AccessQuestions(this);
     this.accounts = new Accounts(this);
     this.alerts = new Alerts(this);
+    this.joint = new JointSettings(this);
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
     this.inputScheduler = new InputScheduler(
       options.clock,
@@ -561,6 +565,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#gaps.peersMet(others);
     this.questions.peersMet(others);
     this.profiles.connected(engines);
+    this.joint.ask();
     this.#accessReports.connected(engines);
     this.digests.peersMet(others);
     this.blocked.processes.peersMet(others);
@@ -726,6 +731,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.ceiling.cron(now);
     this.profiles.cron(now);
     this.scriptCeiling.cron();
+    this.joint.cron(now);
     this.#cuts.cron();
     this.access.cron();
     this.topology.cron(now);

@@ -5,6 +5,7 @@
 // - A request is answered only by a published snapshot with everything that was applied here when it was made.
 // - A request is not in the log. The snapshotter's reports spread it to all nodes, so that it outlives the one that
 //   took it.
+import { type BackupPolicy, type Objection, OBJECTIONS } from '../base/backup-policy.ts';
 import { type BackupState, backupStateFrom } from '../base/backup-state.ts';
 import { isCount } from '../base/checks.ts';
 import { greatest } from '../base/extremes.ts';
@@ -52,6 +53,7 @@ export interface SnapshotsHost {
   readonly electionTimeoutMs: () => number;
   /** See SnapshotterOrders. */
   readonly logBytesMax: () => number;
+  readonly policy?: () => BackupPolicy;
   readonly wish?: () => SnapshotWish | undefined;
   readonly restartCost?: Pick<RestartCost, 'isSnapshotDue' | 'replayMs' | 'restartMs'>;
 }
@@ -228,6 +230,7 @@ export class Snapshots implements SnapshotApi {
       snapshotIndexMin: Math.max(this.#wantedIndex, this.#replacingIndex),
       ...this.#due,
       logBytesMax: this.#host.logBytesMax(),
+      policy: this.#host.policy?.(),
       ...(publishedIndex > 0 && { publishedIndex }),
       ...(others.length > 0 && { others }),
       ...(this.archiveIndex !== undefined && { archiveIndex: this.archiveIndex }),
@@ -282,6 +285,18 @@ export class Snapshots implements SnapshotApi {
       takesOrders: recent.some(({ report }) => report.restorableIndex !== undefined),
       fault: recent.find(({ report }) => report.fault !== '')?.report.fault ?? '',
     };
+  }
+
+  /** Returns the names of the snapshotters that have this objection. */
+  objectors(objection: Objection): string[] {
+    return [...this.#received]
+      .flatMap(([name, received]) => (this.#isFresh(received) && received.report.objection === objection ? name : []))
+      .sort();
+  }
+
+  /** True if a snapshotter has just reported that the backup has encrypted objects. */
+  get isEncrypted(): boolean {
+    return this.#received.values().some((received) => this.#isFresh(received) && received.report.isEncrypted === true);
   }
 
   /** Returns whether a snapshotter has sent its last report on this connection. */
@@ -638,6 +653,8 @@ function reportFrom(json: string): { readonly name: string; readonly report: Sna
     state: clean(state) as SnapshotterProgress['state'],
     fault: clean(error),
     backup: backupStateFrom(given.backup),
+    isEncrypted: given.isEncrypted === true,
+    objection: OBJECTIONS.find((known) => known === given.objection),
     restorableIndex: isCount(given.restorableIndex) ? given.restorableIndex : undefined,
   };
   return { name: typeof name === 'string' ? clean(name) : '', report };

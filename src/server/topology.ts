@@ -101,7 +101,7 @@ export class Topology implements TopologyApi {
   }
 
   get clusterEnabled(): boolean {
-    return this.#server.options.config.values['cluster-enabled'];
+    return this.#server.options.config.clusterEnabled;
   }
 
   get masterName(): string {

@@ -48,7 +48,7 @@ test('the chart knows the current directives', () => {
   const own = [...directiveNamesAndAliases()];
   const lists = {
     known: [...new Set(['include', 'user', ...own.map(([name]) => name), ...passedOverNames()])].sort(),
-    replicated: own.flatMap(([name, canonical]) => (directive(canonical).replicated ? name : [])).sort(),
+    replicated: own.flatMap(([name, canonical]) => (directive(canonical).scope === 'replicated' ? name : [])).sort(),
   };
   const text = `${JSON.stringify(lists, null, 1)}\n`;
   if (process.env['UPDATE_EXAMPLE'] === '1') fs.writeFileSync(path.join(root, file), text);

@@ -331,6 +331,7 @@ export class ManualNode {
         if (message.type === 'status') this.#statusIds.push(message.id);
         if (message.type === 'to-engine' && this.#answersDigest(message.to, message.payload)) return;
         if (message.type === 'to-engine' && this.#answersAccess(message.to, message.payload)) return;
+        if (message.type === 'to-engine' && this.#answersWishes(message.to, message.payload)) return;
         if (message.type === 'to-engine' && this.othersDeliver) this.#reportDelivery(message.to, message.payload);
         if (
           message.type !== 'applied' &&
@@ -419,6 +420,19 @@ export class ManualNode {
     const id = this.othersLackKeys ? /^\["ask",(\d+),"access",/.exec(Buffer.from(sent).toString())?.[1] : undefined;
     if (id === undefined) return false;
     const payload = Buffer.from(`["answer",${id},""]`);
+    this.clock.endOfTurn(() => this.#deliver({ type: 'from-engine', from, payload }));
+    return true;
+  }
+
+  /** Returns the other members' wishes for the joint settings (joint-settings.ts), or '' for no answer. */
+  static wishesOf: (member: number) => object | '' = () => ({});
+
+  /** Answers the node's question for those wishes. Returns false for any other message. */
+  #answersWishes(from: number, sent: Uint8Array): boolean {
+    const id = /^\["ask",(\d+),"joint-settings",/.exec(Buffer.from(sent).toString())?.[1];
+    if (id === undefined) return false;
+    const wishes = ManualNode.wishesOf(from);
+    const payload = Buffer.from(JSON.stringify(['answer', Number(id), wishes && JSON.stringify(wishes)]));
     this.clock.endOfTurn(() => this.#deliver({ type: 'from-engine', from, payload }));
     return true;
   }

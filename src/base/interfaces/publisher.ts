@@ -1,5 +1,6 @@
 // Connection of the snapshotter to its cluster: publishes snapshots, reports progress, and receives orders. Real:
 // src/client/resp-publisher.ts, over a client connection (HOLDFAST PUBLISH and HOLDFAST SNAPSHOTTER).
+import type { BackupPolicy, Objection } from '../backup-policy.ts';
 import type { BackupState } from '../backup-state.ts';
 
 /** Rest before a snapshot that only shortens a restart, as a multiple of the time that the last snapshot took. */
@@ -59,6 +60,9 @@ export interface SnapshotterProgress {
    * idles, has given up, works on a node's own folder, or is of release 0.17.1 or earlier.
    */
   readonly restorableIndex?: number | undefined;
+  /** True if the snapshotter has stored or found encrypted objects. */
+  readonly isEncrypted?: boolean;
+  readonly objection?: Objection | undefined;
 }
 
 /** Snapshotter that reports to a node. */
@@ -92,6 +96,8 @@ export interface SnapshotterOrders {
   readonly publishedIndex?: number;
   /** Entry that a stopping node wants archived at once. Absent unless such a node relies on the snapshotters. */
   readonly archiveIndex?: number;
+  /** Absent from nodes of release 0.17.1. */
+  readonly policy?: BackupPolicy | undefined;
 }
 
 export interface Publisher {

@@ -3,16 +3,22 @@
 import { must } from '../../base/assert.ts';
 import {
   assignSetting,
+  isBackupSetting,
+  isJointSetting,
   isReplicatedSettingValue,
   isScriptCeilingAt,
   isSettingAt,
+  JOINT_DECISION,
+  type SettingList,
   settingValueAt,
+  UNDECIDED,
 } from '../../base/replicated-settings.ts';
 import { DEFAULT_USER } from '../../commands/acl/user.ts';
 import { passwordRules } from '../../commands/acl/users.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { dropExpiredElements } from '../../commands/effects/expired-elements.ts';
 import { isImporting } from '../../commands/keys/importing.ts';
+import { SEED_MS } from '../../commands/stamps.ts';
 import { settingVersion } from '../../old/settings.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
@@ -85,11 +91,27 @@ function setDefaultPassword(context: CommandContext, hash: string): string | und
   return error;
 }
 
+/** Gives values to the joint settings that are still undecided, so that a CONFIG SET which came first stays. */
+function applyJointDecision(context: CommandContext, decided: SettingList): void {
+  const { old, role, settings, stamps } = context;
+  for (const [name, value] of decided) {
+    if (!isJointSetting(name) || settings[name] !== UNDECIDED) continue;
+    if (!isReplicatedSettingValue(old.version, name, value)) continue;
+    if (role.writeRefusal !== undefined && !isBackupSetting(name)) continue;
+    assignSetting(settings, name, value);
+    // A value from files must not replace other shards'. Only a command's `auto`, which they have too, needs a new time.
+    if ((stamps.find('setting', name)?.timeMs ?? 0) > SEED_MS) stamps.changed(context, 'setting', name);
+  }
+  context.reply.ok();
+}
+
 export function applySettings(context: CommandContext, record: RecordView): void {
   const { version } = context.old;
   let refusal: string | undefined;
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const settings = readSettings(reader);
+  if (settings[0]?.[0] === JOINT_DECISION) return applyJointDecision(context, settings);
+  const isOfOwnBackup = settings.every(([name]) => isBackupSetting(name));
   // The password comes first, since only it can fail alone: a CONFIG SET changes all or nothing.
   if (reader.position < record.end) {
     const error = setDefaultPassword(context, readText(reader));
@@ -101,7 +123,7 @@ export function applySettings(context: CommandContext, record: RecordView): void
       assignSetting(context.settings, name, value);
       continue;
     }
-    refusal = context.role.writeRefusal;
+    refusal = isOfOwnBackup ? undefined : context.role.writeRefusal;
     if (refusal !== undefined) continue;
     if (!isSettingAt(version, name) || !isReplicatedSettingValue(version, name, value)) continue;
     // Raising the version completes a value that the older log held in part, unless the cluster has another by now.

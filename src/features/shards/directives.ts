@@ -15,6 +15,7 @@ function parseEndpoint(arg: string): Endpoint | undefined {
 export const shardDirectives = {
   shard: text('', {
     group: 'cluster',
+    scope: 'compared',
     form: /^[A-Za-z0-9_-]{0,32}$/,
     expected: 'a name of up to 32 letters, digits, - and _',
     docs:
@@ -25,6 +26,7 @@ export const shardDirectives = {
     [],
     {
       group: 'cluster',
+      scope: 'node',
       docs:
         'Client addresses of members of other shards, as host:port. One is enough: the node learns the rest, and ' +
         'keeps them in its data directory. Name TLS ports if port is 0 or tls-cluster is yes.',
@@ -48,6 +50,7 @@ export const shardDirectives = {
     [],
     {
       group: 'cluster',
+      scope: 'compared',
       docs:
         'Slots that this cluster takes when it first becomes a shard, such as 0-8191; ignored after that. No two ' +
         'shards may name the same slot. Empty: the shard starts without slots, and holdfast shards move gives it some.',

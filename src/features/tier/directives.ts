@@ -17,12 +17,14 @@ const SIZE_BYTES_MIN = 16 * MiB;
 export const tierDirectives = {
   'tier-dir': text('', {
     group: 'memory',
+    scope: 'node',
     docs:
       'Directory on a local SSD for the values that do not fit in tier-memory. Its files are gone after a stop. It ' +
       'needs an object-store. Empty: all data are in memory.',
   }),
   'tier-memory': memory(0, 0, Number.MAX_SAFE_INTEGER, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs:
       'Memory for all keys and the hot values, on a node with tier-dir. Above it, the values that were not used for ' +
@@ -30,11 +32,13 @@ export const tierDirectives = {
   }),
   'tier-disk-max': memory(0, 0, Number.MAX_SAFE_INTEGER, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs: `Most disk space in tier-dir. Writes get OOM when the cold values take ${100 * TIER_DISK_SHARE} % of it. 0: all that is free there, less tier-disk-reserve.`,
   }),
   'tier-disk-reserve': memoryOrPercent({
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs:
       'Free space that the tier leaves on the disk of tier-dir: a size, or a percentage of that disk, such as 20%. ' +
@@ -42,6 +46,7 @@ export const tierDirectives = {
   }),
   'tier-cools-all': bool(false, {
     group: 'memory',
+    scope: 'node',
     hidden: true,
     docs: 'For tests: moves values of any size to the tier before each command.',
   }),

@@ -3,6 +3,7 @@
 // JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
 // During a clean stop, Node's IPC channel carries each ArchiveOrder to it, and its TailState back.
 import { spawn, type ChildProcess } from 'node:child_process';
+import type { BackupEncryption } from '../../base/backup-policy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { unblockStdio } from '../../platform/log-output.ts';
 import { MiB } from '../../base/limits.ts';
@@ -21,6 +22,7 @@ export const snapshotterName = (nodeName: string): string => `snapshotter of ${n
 /** Order of a stopping node to end all other work, and to archive the log up to this entry. */
 export interface ArchiveOrder {
   readonly index: number;
+  readonly encryption: BackupEncryption;
 }
 
 /** Pause before a restart while the node's stop waits for the archive. */
@@ -42,6 +44,7 @@ export class SnapshotterChild {
   readonly #logger: Logger;
   readonly #values: Readonly<ConfigValues>;
   readonly #login: NodeJS.ProcessEnv;
+  readonly #encryption: () => BackupEncryption;
   #child: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
@@ -51,7 +54,14 @@ export class SnapshotterChild {
   tail: TailState | undefined;
 
   /** `args`: configuration file and directives; `values`: those in force. */
-  constructor(args: readonly string[], values: Readonly<ConfigValues>, logger: Logger, processPassword: string) {
+  constructor(
+    args: readonly string[],
+    values: Readonly<ConfigValues>,
+    logger: Logger,
+    processPassword: string,
+    encryption: () => BackupEncryption,
+  ) {
+    this.#encryption = encryption;
     this.#login = values['cluster-secret'] === '' ? { [PASSWORD_VARIABLE]: processPassword } : {};
     this.#args = args;
     this.#values = values;
@@ -105,7 +115,7 @@ export class SnapshotterChild {
 
   /** Gives an ArchiveOrder. Starts the process for it if it does not run. */
   archive(index: number): void {
-    this.#order = { index };
+    this.#order = { index, encryption: this.#encryption() };
     if (this.#child !== undefined) return this.#sendOrder();
     clearTimeout(this.#timer);
     this.start();

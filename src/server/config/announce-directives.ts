@@ -7,6 +7,7 @@ export const ANNOUNCED_HOST = /^[\w.:%-]{0,255}$/;
 const host = (docs: string, ...aliases: string[]) =>
   text('', {
     group: 'network',
+    scope: 'node',
     runtime: true,
     form: ANNOUNCED_HOST,
     expected: 'an address or a host name',
@@ -14,7 +15,7 @@ const host = (docs: string, ...aliases: string[]) =>
     docs,
   });
 const port = (docs: string, ...aliases: string[]) =>
-  int(0, 0, 65_535, { group: 'network', runtime: true, aliases, docs });
+  int(0, 0, 65_535, { group: 'network', scope: 'node', runtime: true, aliases, docs });
 
 export const announceDirectives = {
   'cluster-announce-ip': host(
@@ -32,6 +33,7 @@ export const announceDirectives = {
   ),
   'cluster-preferred-endpoint-type': oneOf('ip', ['ip', 'hostname', 'unknown-endpoint'], {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs:
       'How this node names members to clients. hostname: by their cluster-announce-hostname, if they have one. ' +

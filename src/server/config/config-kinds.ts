@@ -15,13 +15,20 @@ export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok
 export type DirectiveGroup =
   'cluster' | 'network' | 'clients' | 'storage' | 'snapshots' | 'memory' | 'encodings' | 'operation' | 'fixed';
 
+/**
+ * Says how the members come to agree on a directive.
+ * - node: they need not. Each has its own value.
+ * - replicated: the value is machine state (src/base/replicated-settings.ts), and CONFIG SET writes a log record.
+ * - compared: each has its own value, and a difference is an alert (src/server/info/directive-alerts.ts).
+ */
+export type DirectiveScope = 'node' | 'replicated' | 'compared';
+
 export interface Directive<T> {
   readonly group: DirectiveGroup;
+  readonly scope: DirectiveScope;
   readonly defaultValue: T;
   /** CONFIG SET may change the directive. */
   readonly runtime: boolean;
-  /** Machine state: CONFIG SET writes a log record. */
-  readonly replicated: boolean;
   /** CONFIG SET accepts only the present value: Holdfast has no other. */
   readonly fixed: boolean;
   /** CONFIG GET needs the full name, and the example file leaves the directive out. */
@@ -67,9 +74,9 @@ export interface DirectiveRules<Values> {
 
 export interface Options {
   readonly group: DirectiveGroup;
+  readonly scope: DirectiveScope;
   readonly docs: string;
   readonly runtime?: boolean;
-  readonly replicated?: boolean;
   readonly hidden?: boolean;
   readonly sensitive?: boolean;
   readonly shownAsInRedis?: boolean;
@@ -105,7 +112,6 @@ type Codec<T> = Pick<Directive<T>, 'expected' | 'parse' | 'format'> &
 export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): Directive<T> {
   return {
     runtime: false,
-    replicated: false,
     hidden: false,
     sensitive: false,
     shownAsInRedis: false,
@@ -351,7 +357,7 @@ export function fixed(value: string, why: string, aliases: readonly string[] = [
   const shown = value === '' ? '""' : value;
   return declare(
     value,
-    { group: 'fixed', runtime: true, aliases, docs: `Always ${shown}: ${why}.` },
+    { group: 'fixed', scope: 'node', runtime: true, aliases, docs: `Always ${shown}: ${why}.` },
     {
       expected: `${shown}, or no such line`,
       fixed: true,
@@ -463,8 +469,8 @@ export function setting(
   const declare = kind === 'memory' ? memory : int;
   return declare(new ReplicatedSettings()[name], min, max, {
     group,
+    scope: 'replicated',
     runtime: true,
-    replicated: true,
     aliases,
     docs,
   });

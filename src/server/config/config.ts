@@ -11,15 +11,19 @@ import { isBelowFloor } from '../../base/machine-version.ts';
 import {
   ADMIN_SCOPES,
   assignSetting,
+  isJointSetting,
   isSettingAt,
   isTextSetting,
   REPLICATED_SETTING_NAMES,
   REPLICATED_SETTING_KEYWORDS,
   ReplicatedSettings,
   type AdminScope,
+  type JointSettingName,
   type MaxmemoryPolicy,
   type ReplicatedSettingName,
   type SettingValue,
+  UNDECIDED,
+  YES,
 } from '../../base/replicated-settings.ts';
 import { globMatchText } from '../../commands/common/glob.ts';
 import { hasOwnStore, rewriteFile, type ConfigFiles, type LoadedConfig } from './config-file.ts';
@@ -60,18 +64,27 @@ const IMMUTABLE_IN_REDIS: ReadonlySet<DirectiveName> = new Set(['daemonize', 're
 const NAMES_FILE = /^(tls|token)-.*-(file|dir)$/;
 
 /** Returns a directive's value as the machine has it: a keyword as its index, and a text as its bytes in UTF-8. */
-function settingOf(name: ReplicatedSettingName, value: SettingValue): SettingValue {
-  if (typeof value === 'number') return value;
+function settingOf(name: ReplicatedSettingName, value: SettingValue | boolean): SettingValue {
+  if (typeof value !== 'string') return Number(value);
   if (isTextSetting(name)) return Buffer.from(value).toString('latin1');
   return must(REPLICATED_SETTING_KEYWORDS[name], `${name} has words`).indexOf(value);
 }
 
 /** These settings have no effect on one node alone, so an older log refuses them. */
-const NEVER_LOCAL = ['reply-forms', 'search-approximate', 'admin-scope', 'reliable-pops'] as const;
+const NEVER_LOCAL = [
+  'reply-forms',
+  'search-approximate',
+  'admin-scope',
+  'reliable-pops',
+  'snapshot-retention',
+  'backup-encryption',
+  'memcached-database',
+] as const;
 const isNeverLocal = (name: DirectiveName): name is (typeof NEVER_LOCAL)[number] =>
   NEVER_LOCAL.some((one) => one === name);
 
-const isReplicated = (name: DirectiveName): name is ReplicatedSettingName & DirectiveName => directive(name).replicated;
+const isReplicated = (name: DirectiveName): name is ReplicatedSettingName & DirectiveName =>
+  directive(name).scope === 'replicated';
 
 const isGuarded = (name: DirectiveName): boolean => directive(name).sensitive && !directive(name).shownAsInRedis;
 
@@ -144,6 +157,26 @@ export class Config {
     return isReplicated(name) && isSettingAt(this.#cluster().version, name);
   }
 
+  /** Returns whether the cluster's value is in force here. A shard is in cluster mode whatever its log began as. */
+  #isDecided(name: DirectiveName): name is ReplicatedSettingName & DirectiveName {
+    if (!this.#isShared(name) || (name === 'cluster-enabled' && this.#values.shard !== '')) return false;
+    return !isJointSetting(name) || this.#cluster().settings[name] !== UNDECIDED;
+  }
+
+  isGiven(name: DirectiveName): boolean {
+    return this.#given.has(name);
+  }
+
+  /** Returns the value in force. Requests ask, so this goes without the lookups of `#current`. */
+  joint(name: Exclude<JointSettingName, 'backup-encryption'>): number {
+    const value = this.#cluster().settings[name];
+    return value === UNDECIDED ? Number(this.#values[name]) : value;
+  }
+
+  get clusterEnabled(): boolean {
+    return this.joint('cluster-enabled') === YES || this.#values.shard !== '';
+  }
+
   get maxmemory(): number {
     // Every write asks, so this goes without the lookups by name of `#current`.
     const { settings, version } = this.#cluster();
@@ -168,7 +201,7 @@ export class Config {
 
   /** Returns the scope that is in force once these settings are. */
   adminScopeAfter(settings: ConfigChange['replicated']): AdminScope {
-    if (this.#values['cluster-enabled'] || !this.#isShared('admin-scope')) return 'node';
+    if (this.clusterEnabled || !this.#isShared('admin-scope')) return 'node';
     const index = new Map(settings).get('admin-scope') ?? this.#cluster().settings['admin-scope'];
     return must(ADMIN_SCOPES[Number(index)], 'admin-scope is in its range');
   }
@@ -181,7 +214,7 @@ export class Config {
   /** Returns the directives whose given value differs from the cluster's. */
   overruled(): Array<{ readonly directive: string; readonly given: string; readonly inForce: string }> {
     return [...this.#given]
-      .filter((name) => this.#isShared(name))
+      .filter((name) => this.#isDecided(name))
       .map((name) => ({
         directive: name,
         given: directive(name).format(this.#values[name]),
@@ -204,8 +237,9 @@ export class Config {
   }
 
   #current(name: DirectiveName): unknown {
-    if (!this.#isShared(name)) return this.#values[name];
+    if (!this.#isDecided(name)) return this.#values[name];
     const value = this.#cluster().settings[name];
+    if (typeof this.#values[name] === 'boolean') return value === YES;
     if (typeof value === 'string') return Buffer.from(value, 'latin1').toString();
     return REPLICATED_SETTING_KEYWORDS[name]?.[value] ?? value;
   }
@@ -262,6 +296,7 @@ export class Config {
     }
     if (refused !== undefined) return refused;
     const local: Partial<ConfigValues> = {};
+    const values = { ...this.#values };
     const replicated: Array<readonly [ReplicatedSettingName, SettingValue]> = [];
     for (const [name, text] of own) {
       if (!directive(name).runtime) continue;
@@ -272,6 +307,7 @@ export class Config {
         passedOver.set(name, text);
         continue;
       }
+      Object.assign(values, { [name]: parsed.value });
       if (isNeverLocal(name) || this.#isShared(name))
         replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;
@@ -282,7 +318,6 @@ export class Config {
         `The operating system is not able to handle the specified number of clients, try with ${this.#clientsMax}`,
       );
     }
-    const values = { ...this.#values, ...local };
     const mistake = relationMistakes(values, this.hasObjectStore)[0] ?? this.verify(local, values);
     if (mistake !== undefined) return failed(mistake.directive, mistake.problem);
     return { local, replicated, passedOver: [...passedOver] };

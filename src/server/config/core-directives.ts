@@ -1,5 +1,4 @@
 // Directives that belong to no feature. Names and values are Redis's wherever Redis has the directive.
-import { SNAPSHOT_BYTES_PER_SECOND } from '../../base/interfaces/snapshot-chunks.ts';
 import { DATABASES_MAX, GiB, MiB } from '../../base/limits.ts';
 import { RECORD_SECONDS_DEFAULT, SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
 import { ADMIN_SCOPES, REPLY_FORMS } from '../../base/replicated-settings.ts';
@@ -7,8 +6,10 @@ import { accessDirectives, auditDirectives } from './access-directives.ts';
 import { announceDirectives } from './announce-directives.ts';
 import * as kinds from './config-kinds.ts';
 import type { Directive, ValuesOf } from './config-kinds.ts';
+import { encodingDirectives } from './encoding-directives.ts';
 import { memberDirectives } from './member-directives.ts';
 import { shutdownDirectives } from './shutdown-directives.ts';
+import { snapshotDirectives } from './snapshot-directives.ts';
 import { startDirectives } from './start-directives.ts';
 import { tlsDirectives } from './tls-directives.ts';
 
@@ -27,81 +28,92 @@ const {
   bufferLimits,
   notificationClasses,
   peerList,
-  setting,
 } = kinds;
 
 const INT_MAX = 2 ** 31 - 1;
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
-export const LOG_DISK_BYTES_DEFAULT = 64 * GiB;
 
 const network = {
   bind: textList(['*', '-::*'], {
     group: 'network',
+    scope: 'node',
     docs:
       'Addresses to listen on for clients. An address with a leading - is skipped if it is unavailable. * and ' +
       '::* mean all IPv4 and all IPv6 addresses.',
   }),
   port: int(6379, 0, 65535, {
     group: 'network',
+    scope: 'node',
     docs: 'TCP port for clients. 0: no port if tls-port or unixsocket is set, otherwise a free port, which is logged.',
   }),
   ...tlsDirectives,
   ...announceDirectives,
-  unixsocket: text('', { group: 'network', docs: 'Path of a Unix socket for clients; empty: none.' }),
+  unixsocket: text('', { group: 'network', scope: 'node', docs: 'Path of a Unix socket for clients; empty: none.' }),
   unixsocketperm: octal(0, 0o777, {
     group: 'network',
+    scope: 'node',
     docs: 'Permissions of the Unix socket, in octal; 0: set by the umask.',
   }),
   'http-port': int(0, 0, 65535, {
     group: 'network',
+    scope: 'node',
     docs:
       'TCP port for HTTP, unencrypted; 0: none. It serves the console, which requires a login, and /metrics ' +
       '(Prometheus), /health, /ready, /leader and /voting, which do not.',
   }),
   'http-bind': textList(['127.0.0.1'], {
     group: 'network',
+    scope: 'node',
     docs: 'Addresses to listen on for HTTP, written as in bind.',
   }),
   'http-names': textList([], {
     group: 'network',
+    scope: 'node',
     docs:
       'Extra host names by which browsers may reach the console, such as that of a proxy. The names of this ' +
       'machine and of the members are always allowed.',
   }),
   'tcp-backlog': int(4096, 0, INT_MAX, {
     group: 'network',
+    scope: 'node',
     docs:
       'Length of the queue of connections that wait to be accepted; the kernel may cap it (net.core.somaxconn). ' +
       'When it is full, a new connection waits a second.',
   }),
   'tcp-keepalive': int(300, 0, INT_MAX, {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs: 'Idle seconds before a TCP keepalive probe is sent to a client; 0: never. A change applies to new connections.',
   }),
   timeout: int(0, 0, INT_MAX, {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs: 'Idle seconds before a client is disconnected; 0: never.',
   }),
   'io-threads': int(1, 0, 128, {
     group: 'network',
+    scope: 'node',
     docs:
       'Threads that read and write client sockets, in addition to the thread that runs commands; 0 or 1: that ' +
       'thread does the I/O itself. Useful with four or more cores.',
   }),
   maxclients: int(10_000, 1, 2 ** 32 - 1, {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum number of connected clients.',
   }),
   'protected-mode': bool(true, {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs: 'Without requirepass, refuse clients that are not on this machine.',
   }),
   requirepass: text('', {
     group: 'network',
+    scope: 'compared',
     runtime: true,
     sensitive: true,
     shownAsInRedis: true,
@@ -111,6 +123,7 @@ const network = {
   }),
   aclfile: text('', {
     group: 'network',
+    scope: 'node',
     docs:
       "File with users, in redis-server's format. A cluster without users loads them from it; later, ACL LOAD " +
       "reads it and ACL SAVE writes it. Alternatively, put lines 'user <name> <rules>' in this file.",
@@ -118,6 +131,7 @@ const network = {
   ...accessDirectives,
   masteruser: text('', {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs:
       "User that this node's tools log in as at the members, and its snapshotter if there is no cluster-secret; " +
@@ -125,6 +139,7 @@ const network = {
   }),
   masterauth: text('', {
     group: 'network',
+    scope: 'node',
     runtime: true,
     sensitive: true,
     shownAsInRedis: true,
@@ -132,11 +147,13 @@ const network = {
   }),
   'acl-pubsub-default': oneOf('resetchannels', ['allchannels', 'resetchannels'], {
     group: 'network',
+    scope: 'compared',
     runtime: true,
     docs: 'Whether users created through this node start with access to all channels or to none.',
   }),
   'acllog-max-len': int(128, 0, SAFE_MAX, {
     group: 'network',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum number of entries in ACL LOG.',
   }),
@@ -145,11 +162,13 @@ const network = {
 const clients = {
   'client-query-buffer-limit': memory(GiB, MiB, SAFE_MAX, {
     group: 'clients',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum bytes of input that a client has sent and that are not yet a complete command.',
   }),
   'client-output-buffer-limit': bufferLimits({
     group: 'clients',
+    scope: 'node',
     runtime: true,
     docs:
       'Limits on unsent replies for a class of clients (normal, replica, pubsub). A client is disconnected at ' +
@@ -157,17 +176,20 @@ const clients = {
   }),
   'repl-ping-replica-period': int(10, 1, INT_MAX, {
     group: 'clients',
+    scope: 'node',
     runtime: true,
     aliases: ['repl-ping-slave-period'],
     docs: 'Seconds between PINGs to a redis-server that is a replica of this node.',
   }),
   'repl-timeout': int(60, 1, INT_MAX, {
     group: 'clients',
+    scope: 'node',
     runtime: true,
     docs: 'Seconds of silence before such a replica is disconnected.',
   }),
   'maxmemory-clients': memoryOrPercent({
     group: 'clients',
+    scope: 'node',
     runtime: true,
     docs:
       'Limit on the buffers (unsent replies and incomplete commands) of all clients together, in bytes or as a ' +
@@ -177,104 +199,28 @@ const clients = {
 };
 
 const storage = {
-  dir: text('./', { group: 'storage', docs: 'Data directory of this node.' }),
+  dir: text('./', { group: 'storage', scope: 'node', docs: 'Data directory of this node.' }),
   'disk-encryption': bool(false, {
     group: 'storage',
+    scope: 'compared',
     docs:
       'Encrypt the log in dir, and snapshots fetched from peers, with the newest key in object-store-key-file. ' +
       'Data written earlier stays as it is until the log is compacted.',
   }),
-  databases: int(16, 1, DATABASES_MAX, { group: 'storage', docs: 'Number of databases. The same on every node.' }),
-};
-
-const snapshots = {
-  'object-store': text('', {
-    group: 'snapshots',
-    docs:
-      'Where snapshots and the archived log are stored: a directory, or s3://bucket/prefix?endpoint=…&region=…. ' +
-      'Use the same on every node; a node with a different store fetches snapshots from its peers. Not set: the ' +
-      'folder objects in dir, which lets the log be compacted but is not a backup. Empty on every node, as in ' +
-      'the next line: no snapshots are made, and the log grows up to log-disk-bytes-max.',
-  }),
-  'object-store-key-file': text('', {
-    group: 'snapshots',
-    docs:
-      'File with the keys that encrypt snapshots and the archive, and with disk-encryption also the log; empty: ' +
-      'no encryption.',
-  }),
-  'snapshot-log-bytes': memory(GiB, MiB, SAFE_MAX, {
-    group: 'snapshots',
-    docs:
-      'A snapshot is made when the log has grown by this many bytes since the last one. Not set: the size of the ' +
-      'last snapshot if that is more and no member is a witness, up to a quarter of the least log-disk-bytes-max.',
-  }),
-  'snapshot-interval': int(3600, 1, INT_MAX, {
-    group: 'snapshots',
-    docs: 'A snapshot is made this many seconds after the last one, if anything was written.',
-  }),
-  'restart-replay-seconds': int(30, 0, INT_MAX, {
-    group: 'snapshots',
-    runtime: true,
-    docs:
-      'A snapshot is made when this node would need more seconds of processor time to replay the log since the last ' +
-      'one. Such snapshots take at most a tenth of the time, so large data can exceed the limit. 0: no limit.',
-  }),
-  'snapshot-retention': int(604_800, 0, INT_MAX, {
-    group: 'snapshots',
-    docs:
-      'Seconds of history that can be restored; older snapshots and archived log are deleted. At least ' +
-      'snapshot-interval; 0: nothing is deleted. If neither this nor object-store is set, only what log ' +
-      'compaction needs is kept.',
-  }),
-  'snapshot-bytes-per-second': memory(SNAPSHOT_BYTES_PER_SECOND, MiB, SAFE_MAX, {
-    group: 'snapshots',
-    docs:
-      "Most bytes of snapshots a second that this node's snapshotter stores, and that this node sends to " +
-      'snapshotters and peers. Lower it if snapshots delay the log on a shared disk or network.',
-  }),
-  'archive-interval-seconds': int(10, 1, 3600, {
-    group: 'snapshots',
-    docs: 'Maximum seconds that the archived log may lag behind the cluster.',
-  }),
-  'log-keep-bytes': memory(64 * MiB, 0, SAFE_MAX, {
-    group: 'snapshots',
-    docs: 'Bytes of log kept before a published snapshot, for followers that lag a little.',
-  }),
-  'log-keep-bytes-max': memory(GiB, 0, SAFE_MAX, {
-    group: 'snapshots',
-    docs:
-      'Maximum bytes of log that the leader keeps before a published snapshot for a connected follower that ' +
-      'still needs them. A follower that lags more loads the snapshot.',
-  }),
-  'log-disk-bytes-max': memory(LOG_DISK_BYTES_DEFAULT, 0, SAFE_MAX, {
-    group: 'snapshots',
-    runtime: true,
-    docs:
-      'Size of the log on disk at which the leader refuses writes until the log can be compacted; it warns at ' +
-      '75%. Reads, CONFIG and membership changes still work. 0: no limit but the disk. Not set: half of the data ' +
-      'disk, at most 64gb.',
-  }),
-  snapshotter: bool(true, {
-    group: 'snapshots',
-    docs:
-      'Run the snapshotter, the process that makes snapshots and archives the log, next to this node. If ' +
-      'object-store is not set, it runs on one node of the cluster at a time.',
-  }),
-  'snapshot-source': oneOf('auto', ['auto', 'node', 'replay'], {
-    group: 'snapshots',
-    docs:
-      "Where this node's snapshotter gets its snapshots. node: a serving node writes them, a follower if there is " +
-      'one. replay: it replays the log into a second copy of the data. auto: node, but replay for holdfast ' +
-      'snapshotter.',
+  databases: int(16, 1, DATABASES_MAX, {
+    group: 'storage',
+    scope: 'compared',
+    docs: 'Number of databases. The same on every node.',
   }),
 };
 
 /** Directives that seed a new cluster, like the encodings. CONFIG SET changes them on all nodes at once. */
-const replicatedMemory = { group: 'memory', runtime: true, replicated: true } as const;
+const replicatedMemory = { group: 'memory', scope: 'replicated', runtime: true } as const;
 
 const memoryUse = {
   'memory-limit': memory(0, 0, SAFE_MAX, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs:
       'Memory for this node and its snapshotter together. The node derives its ceiling for data from it, and writes ' +
@@ -322,29 +268,39 @@ const memoryUse = {
   }),
   'busy-reply-threshold': int(5000, 0, SAFE_MAX, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     aliases: ['lua-time-limit'],
     docs: 'Accepted for compatibility, and has no effect: a long script is stopped by script-steps-max.',
   }),
-  'lfu-log-factor': int(10, 0, INT_MAX, { group: 'memory', runtime: true, docs: 'How slowly the LFU counter grows.' }),
+  'lfu-log-factor': int(10, 0, INT_MAX, {
+    group: 'memory',
+    scope: 'node',
+    runtime: true,
+    docs: 'How slowly the LFU counter grows.',
+  }),
   'lfu-decay-time': int(1, 0, INT_MAX, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs: 'Minutes after which an LFU counter is decremented; 0: every time it is read.',
   }),
   'stall-resolution-ms': int(20, 1, 1000, {
     group: 'memory',
+    scope: 'node',
     docs:
       'Resolution of the measurement of event loop stalls; INFO may report a stall as up to this much shorter. ' +
       'Small values cost CPU.',
   }),
   hz: int(10, 1, 500, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs: 'How many times per second the node runs background tasks: idle clients, expired keys and hash table growth.',
   }),
   'active-expire-effort': int(1, 1, 10, {
     group: 'memory',
+    scope: 'node',
     runtime: true,
     docs: 'How much effort the leader spends on finding expired keys that are not accessed.',
   }),
@@ -360,137 +316,67 @@ const memoryUse = {
 function lazyFree<N extends string>(names: readonly N[]): Record<N, Directive<boolean>> {
   const docs = 'Accepted for compatibility, and has no effect: large values are always freed gradually.';
   return Object.fromEntries(
-    names.map((name) => [name, bool(false, { group: 'memory', runtime: true, docs })]),
+    names.map((name) => [name, bool(false, { group: 'memory', scope: 'node', runtime: true, docs })]),
   ) as Record<N, Directive<boolean>>;
 }
-
-const encodings = {
-  'proto-max-bulk-len': setting(
-    'proto-max-bulk-len',
-    'memory',
-    'Maximum length of a string or argument. It must fit in one log record.',
-  ),
-  'hash-max-listpack-entries': setting(
-    'hash-max-listpack-entries',
-    'count',
-    'Maximum fields of a hash in the listpack encoding.',
-  ),
-  'hash-max-listpack-value': setting(
-    'hash-max-listpack-value',
-    'memory',
-    'Maximum bytes of a hash field or value in the listpack encoding.',
-  ),
-  'list-max-listpack-size': setting(
-    'list-max-listpack-size',
-    'count',
-    'Maximum elements in a chunk of a list, or -1 to -5 for a size of 4, 8, 16, 32 or 64 KiB.',
-  ),
-  'list-compress-depth': setting(
-    'list-compress-depth',
-    'count',
-    'Accepted for compatibility, and has no effect: lists are never compressed.',
-  ),
-  'set-max-intset-entries': setting(
-    'set-max-intset-entries',
-    'count',
-    'Maximum members of a set in the intset encoding.',
-  ),
-  'set-max-listpack-entries': setting(
-    'set-max-listpack-entries',
-    'count',
-    'Maximum members of a set in the listpack encoding.',
-  ),
-  'set-max-listpack-value': setting(
-    'set-max-listpack-value',
-    'count',
-    'Maximum bytes of a member of a set in the listpack encoding.',
-  ),
-  'zset-max-listpack-entries': setting(
-    'zset-max-listpack-entries',
-    'count',
-    'Maximum members of a sorted set in the listpack encoding.',
-  ),
-  'zset-max-listpack-value': setting(
-    'zset-max-listpack-value',
-    'memory',
-    'Maximum bytes of a sorted set member in the listpack encoding.',
-  ),
-  'stream-node-max-bytes': setting('stream-node-max-bytes', 'memory', 'Maximum bytes of a stream node; 0: no limit.'),
-  'stream-node-max-entries': setting(
-    'stream-node-max-entries',
-    'count',
-    'Maximum entries of a stream node; 0: no limit.',
-  ),
-  'stream-idmp-duration': setting(
-    'stream-idmp-duration',
-    'count',
-    'Seconds for which a new stream remembers an XADD with IDMP.',
-  ),
-  'stream-idmp-maxsize': setting(
-    'stream-idmp-maxsize',
-    'count',
-    'Maximum XADDs with IDMP that a new stream remembers of each producer.',
-  ),
-  'hll-sparse-max-bytes': setting(
-    'hll-sparse-max-bytes',
-    'memory',
-    'Maximum bytes of a HyperLogLog in the sparse encoding.',
-  ),
-};
 
 const operation = {
   loglevel: oneOf('notice', ['debug', 'verbose', 'notice', 'warning', 'nothing'], {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: 'How much is logged.',
   }),
-  logfile: text('', { group: 'operation', docs: 'File for log lines; empty: standard output.' }),
+  logfile: text('', { group: 'operation', scope: 'node', docs: 'File for log lines; empty: standard output.' }),
   'log-format': oneOf('text', ['text', 'json'], {
     group: 'operation',
+    scope: 'node',
     docs: 'Format of log lines: text or JSON.',
   }),
   ...auditDirectives,
   ...shutdownDirectives,
   'notify-keyspace-events': notificationClasses({
     group: 'operation',
+    scope: 'replicated',
     runtime: true,
-    replicated: true,
     docs:
       'Keyspace notifications to publish: K for __keyspace@…, E for __keyevent@…, S, T, I and V for the channels ' +
       'that name fields, and the event classes; A is all but m, n, o and c. Empty: none.',
   }),
   'reply-forms': oneOf('redis-8', REPLY_FORMS, {
     group: 'operation',
+    scope: 'replicated',
     runtime: true,
-    replicated: true,
     docs:
       'Wording of replies that Redis has changed since 7.0, such as the digits of scores and the names of ' +
       'encodings.',
   }),
   'admin-scope': oneOf('cluster', ADMIN_SCOPES, {
     group: 'operation',
+    scope: 'replicated',
     runtime: true,
-    replicated: true,
     docs:
       'Members on which CLIENT LIST, CLIENT KILL by a filter and CONFIG SET requirepass act: the node that gets the ' +
       'command, or the whole cluster. In cluster mode they always act on one node.',
   }),
   'reliable-pops': kinds.keyPatterns({
     group: 'operation',
+    scope: 'replicated',
     runtime: true,
-    replicated: true,
     docs:
       'Glob patterns of lists and sorted sets; several lines add up. An element that is popped from such a key returns ' +
       'to it unless its reply reaches the client, so after a fault it may be delivered twice. Empty: none.',
   }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum keys that this node tracks for CLIENT TRACKING; above it, the oldest are invalidated. 0: no limit.',
   }),
   'slowlog-log-slower-than': int(10_000, -1, SAFE_MAX, {
     aliases: ['commandlog-execution-slower-than'],
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs:
       "A command that takes at least this many microseconds goes into its node's SLOWLOG; -1: disabled. Below " +
@@ -499,36 +385,43 @@ const operation = {
   'slowlog-max-len': int(128, 0, SAFE_MAX, {
     aliases: ['commandlog-slow-execution-max-len'],
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum number of entries in SLOWLOG.',
   }),
   'commandlog-request-larger-than': int(1024 * 1024, -1, SAFE_MAX, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: "A request of at least this many bytes goes into its node's COMMANDLOG large-request; -1: disabled.",
   }),
   'commandlog-large-request-max-len': int(128, 0, SAFE_MAX, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum number of entries in COMMANDLOG large-request.',
   }),
   'commandlog-reply-larger-than': int(1024 * 1024, -1, SAFE_MAX, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: "A command whose reply has at least this many bytes goes into its node's COMMANDLOG large-reply; -1: disabled.",
   }),
   'commandlog-large-reply-max-len': int(128, 0, SAFE_MAX, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: 'Maximum number of entries in COMMANDLOG large-reply.',
   }),
   'cluster-slot-stats-enabled': someOf(['no'], ['no', 'yes', 'cpu', 'net', 'mem'], {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs: 'Metrics that CLUSTER SLOT-STATS keeps in cluster mode: cpu, net, or yes for both; mem has no effect. Every command is then timed, which costs some CPU.',
   }),
   'latency-monitor-threshold': int(0, 0, SAFE_MAX, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs:
       'LATENCY records events that take at least this many milliseconds, and every command is then timed; 0: ' +
@@ -536,10 +429,12 @@ const operation = {
   }),
   'enable-debug-command': oneOf('no', ['no', 'yes', 'local'], {
     group: 'operation',
+    scope: 'node',
     docs: 'Who may use DEBUG: nobody, everybody, or clients on this machine.',
   }),
   failpoint: list({
     group: 'operation',
+    scope: 'node',
     hidden: true,
     docs: 'Injects a fault, for chaos tests: failpoint log-fsync-error-after N, or log-fsync-ms N.',
   }),
@@ -548,6 +443,7 @@ const operation = {
 const cluster = {
   'node-id': text('n1', {
     group: 'cluster',
+    scope: 'node',
     form: /^[A-Za-z0-9_-]{1,32}$/,
     expected: 'a name of up to 32 letters, digits, - and _',
     docs:
@@ -556,31 +452,37 @@ const cluster = {
   }),
   'cluster-id': text('', {
     group: 'cluster',
+    scope: 'node',
     form: /^[A-Za-z0-9_-]{0,64}$/,
     expected: 'a name of up to 64 letters, digits, - and _',
     docs: 'Name of the cluster; nodes of another cluster are refused. Empty: chosen when the cluster is bootstrapped.',
   }),
   peers: peerList({
     group: 'cluster',
+    scope: 'node',
     docs:
       'The members at bootstrap, including this node: name=host:peer-port, or name=host:peer-port/client-port. ' +
       'Empty: a single-node cluster.',
   }),
   'peer-port': int(0, 0, 65535, {
     group: 'cluster',
+    scope: 'node',
     docs: "TCP port for the other nodes; 0: this node's port in peers, otherwise port + 10000.",
   }),
   'peer-bind': textList(['127.0.0.1'], {
     group: 'cluster',
+    scope: 'node',
     docs: 'Address to listen on for the other nodes; *: all of IPv4 and IPv6. Any address but loopback needs a cluster-secret.',
   }),
   'cluster-secret': text('', {
     group: 'cluster',
+    scope: 'compared',
     sensitive: true,
     docs: 'Secret with which the nodes authenticate each other. The same on every node.',
   }),
   'cluster-secret-previous': text('', {
     group: 'cluster',
+    scope: 'node',
     sensitive: true,
     docs:
       'While cluster-secret is being replaced by a rolling restart: the old one, which this node then speaks too. ' +
@@ -590,17 +492,20 @@ const cluster = {
   ...startDirectives,
   'read-consistency': oneOf('lease', ['lease', 'quorum'], {
     group: 'cluster',
+    scope: 'node',
     docs:
       'How the leader confirms its leadership before a linearizable read: by its lease (which assumes bounded ' +
       'clock drift), or by asking a majority.',
   }),
   'follower-writes': oneOf('forward', ['forward', 'moved', 'error'], {
     group: 'cluster',
+    scope: 'compared',
     runtime: true,
     docs: 'What a follower does with a write: forward it, answer -MOVED, or refuse it.',
   }),
   'follower-role': oneOf('slave', ['slave', 'master'], {
     group: 'cluster',
+    scope: 'compared',
     runtime: true,
     docs:
       'The role that a follower reports in INFO, ROLE and HELLO. Use master if StackExchange.Redis or ' +
@@ -608,6 +513,7 @@ const cluster = {
   }),
   'min-replicas-to-write': int(0, 0, INT_MAX, {
     group: 'cluster',
+    scope: 'compared',
     runtime: true,
     aliases: ['min-slaves-to-write'],
     docs:
@@ -616,25 +522,29 @@ const cluster = {
   }),
   'min-replicas-max-lag': int(10, 0, INT_MAX, {
     group: 'cluster',
+    scope: 'compared',
     runtime: true,
     aliases: ['min-slaves-max-lag'],
     docs: 'Maximum seconds since the last contact with such a member. 0: min-replicas-to-write is disabled.',
   }),
   'cluster-enabled': bool(false, {
     group: 'cluster',
+    scope: 'replicated',
     runtime: true,
     docs:
       'For clients in cluster mode: CLUSTER shows the nodes as one shard with all slots, and the leader as its ' +
-      'master. Multi-slot commands still work; only database 0 is available. The same on every node.',
+      'master. Multi-slot commands still work; only database 0 is available.',
   }),
   'sentinel-port': int(0, 0, 65535, {
     group: 'cluster',
+    scope: 'node',
     docs:
       'A second client port, for clients that ask a Redis Sentinel for the master, usually 26379; 0: none. ' +
       'INFO and ROLE answer there as a Sentinel does. The client port also answers SENTINEL.',
   }),
   'sentinel-master-name': text('mymaster', {
     group: 'cluster',
+    scope: 'compared',
     runtime: true,
     form: /^[A-Za-z0-9._-]{1,128}$/,
     expected: 'a name of up to 128 letters, digits, ., - and _',
@@ -642,15 +552,22 @@ const cluster = {
   }),
   'election-timeout-ms': int(500, 50, 60_000, {
     group: 'cluster',
+    scope: 'node',
     docs: 'Time without contact from the leader before a follower starts an election. At least 5 × heartbeat-interval-ms.',
   }),
-  'heartbeat-interval-ms': int(50, 5, 10_000, { group: 'cluster', docs: 'Time between heartbeats of the leader.' }),
+  'heartbeat-interval-ms': int(50, 5, 10_000, {
+    group: 'cluster',
+    scope: 'node',
+    docs: 'Time between heartbeats of the leader.',
+  }),
   'lease-drift-ms': int(50, 0, 10_000, {
     group: 'cluster',
+    scope: 'node',
     docs: "Subtracted from the leader's lease to allow for clock drift.",
   }),
   'record-seconds-max': int(RECORD_SECONDS_DEFAULT, 0, 86_400, {
     group: 'cluster',
+    scope: 'compared',
     docs:
       'Maximum CPU seconds for applying one command. When they are exceeded, the node exits, and the members ' +
       'decide whether to refuse the command. 0: no limit. The same on every node. Keep it at 40 or more, plus 16 for ' +
@@ -658,17 +575,20 @@ const cluster = {
   }),
   'disk-hang-seconds-max': int(30, 0, 86_400, {
     group: 'cluster',
+    scope: 'node',
     docs:
       'Maximum seconds for one disk call. When they are exceeded, the node closes its connections and exits, but only ' +
       'if the leader reports that a majority is healthy without it. 0: no limit.',
   }),
   'uncertain-after-ms': int(5000, 100, 3_600_000, {
     group: 'cluster',
+    scope: 'node',
     runtime: true,
     docs: 'Time after which a logged write whose outcome is still unknown is answered with UNCERTAIN.',
   }),
   'close-when-unavailable': bool(false, {
     group: 'cluster',
+    scope: 'compared',
     runtime: true,
     docs:
       'Whether a member that cannot serve behaves as a Redis that is down: it closes its client ports, and closes ' +
@@ -695,9 +615,9 @@ export const coreDirectives = {
   ...network,
   ...clients,
   ...storage,
-  ...snapshots,
+  ...snapshotDirectives,
   ...memoryUse,
-  ...encodings,
+  ...encodingDirectives,
   ...operation,
   ...fixedTruths,
 };

@@ -1,8 +1,8 @@
 // Rules that relate several directives to each other.
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import { featureRules } from '../../features/all-directives.ts';
-import { LOG_DISK_BYTES_DEFAULT } from './core-directives.ts';
 import { peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
+import { LOG_DISK_BYTES_DEFAULT } from './snapshot-directives.ts';
 
 const LOOPBACK = /^-?(127(\.\d+){3}|::1|localhost)$/i;
 /** Less is a size without its unit. It would stop the cluster's writes, and leave clients no memory. */

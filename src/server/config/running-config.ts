@@ -22,6 +22,7 @@ export class RunningConfig implements ConfigApi {
   #overruledReported = 0;
   /** Passwords of the default user with which the starting password was last compared. */
   #passwordsCompared: string | undefined;
+  #wasClusterEnabled: boolean | undefined;
 
   constructor(server: Host) {
     this.#server = server;
@@ -137,6 +138,7 @@ export class RunningConfig implements ConfigApi {
 
   cron(): void {
     this.#tuneAccessClocks();
+    this.#followClusterMode();
     this.#warnOfOverruled();
     this.#warnOfPassword();
   }
@@ -170,6 +172,13 @@ export class RunningConfig implements ConfigApi {
         "a replicated setting differs from this node's configuration, and the cluster's value applies: CONFIG " +
           'SET changes it on all nodes',
       );
+  }
+
+  /** Cluster mode may have changed through another member. */
+  #followClusterMode(): void {
+    const { clusterEnabled } = this.#server.options.config;
+    if (clusterEnabled !== this.#wasClusterEnabled) this.#server.watching.configured();
+    this.#wasClusterEnabled = clusterEnabled;
   }
 
   #configured(): void {

@@ -4,6 +4,7 @@ import { int, oneOf } from './config-kinds.ts';
 export const shutdownDirectives = {
   'shutdown-delay': int(0, 0, 3600, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs:
       'Seconds for which a node serves on after SIGTERM while /ready answers 503, so that a load balancer stops ' +
@@ -11,6 +12,7 @@ export const shutdownDirectives = {
   }),
   'shutdown-timeout': int(10, 0, 2 ** 31 - 1, {
     group: 'operation',
+    scope: 'node',
     runtime: true,
     docs:
       'Seconds that a clean stop waits for the leadership transfer, for pending replies, and for the last writes ' +
@@ -18,6 +20,7 @@ export const shutdownDirectives = {
   }),
   'shutdown-moves-clients': oneOf('safe', ['safe', 'all', 'no'], {
     group: 'operation',
+    scope: 'compared',
     runtime: true,
     docs:
       'Which clients a clean stop first sends to another node. safe: those that survive a later crash of that node. ' +

@@ -4,6 +4,7 @@ import { bool, int, text, textList } from './config-kinds.ts';
 export const startDirectives = {
   'cluster-name': text('', {
     group: 'cluster',
+    scope: 'compared',
     form: /^[A-Za-z0-9_.-]{0,128}$/,
     expected: 'a name of up to 128 letters, digits, ., - and _',
     docs:
@@ -12,18 +13,21 @@ export const startDirectives = {
   }),
   'cluster-size': int(0, 0, 9, {
     group: 'cluster',
+    scope: 'node',
     docs:
       'Number of members that holdfast start founds a cluster with: the first of peers, by their names. 0: all of ' +
       'peers. Later, holdfast resize changes the size; raise this number before the cluster grows beyond it.',
   }),
   'restore-if-empty': bool(false, {
     group: 'cluster',
+    scope: 'node',
     docs:
       'yes: if all members are empty, holdfast start restores the newest backup. Writes that were not archived are ' +
       'lost. Set it only where no earlier instance of the cluster can still run.',
   }),
   'restore-to-moment': textList([], {
     group: 'cluster',
+    scope: 'node',
     docs:
       'The id of a cluster, and a time or a log entry: holdfast start replaces that cluster by a new one that begins ' +
       'with its backup of that moment. It acts once all founders run with it, and on no other cluster, so it may stay ' +
@@ -32,6 +36,7 @@ export const startDirectives = {
   }),
   'restore-from-survivor': textList([], {
     group: 'cluster',
+    scope: 'node',
     docs:
       'The id of a cluster, the name of a member, and optionally a time or a log entry: like restore-to-moment, but ' +
       "the new cluster begins with that member's data. Writes that never reached it are lost. The last word may " +

@@ -213,13 +213,13 @@ export class Console implements HttpApp {
         return json(
           200,
           DIRECTIVE_NAMES.filter((one) => !directive(one).hidden).map((one) => {
-            const { group, docs, runtime, replicated, fixed, sensitive, defaultValue, format } = directive(one);
+            const { group, docs, runtime, scope, fixed, sensitive, defaultValue, format } = directive(one);
             return {
               name: one,
               group,
               docs,
               canChange: runtime && !fixed,
-              replicated,
+              replicated: scope === 'replicated',
               fixed,
               sensitive,
               defaultText: format(defaultValue),

@@ -12,9 +12,10 @@ import type { ServerHost } from '../host.ts';
 import type { Outcome } from '../peer-questions.ts';
 import { NOTHING, type Topic } from '../peer-topics.ts';
 import { ALERT_SECTIONS, healthAlerts, infoAlerts } from './alert-rules.ts';
+import { DirectiveAlerts } from './directive-alerts.ts';
 import { infoSource } from './info-source.ts';
 import { infoFields } from './info.ts';
-import { PasswordAlert } from './password-alert.ts';
+import { snapshotterAlerts } from './snapshotter-alerts.ts';
 import { zoneAlerts } from './zone-alert.ts';
 
 const TOPIC: Topic<null, readonly Alert[]> = {
@@ -32,13 +33,13 @@ const DISCONNECTED = 'disconnected';
 
 export class Alerts implements AlertsApi {
   readonly #server: ServerHost;
-  readonly #passwords: PasswordAlert;
+  readonly #directives: DirectiveAlerts;
   /** Time since which this node's syncs have been slow. */
   #slowSinceMs = Infinity;
 
   constructor(server: ServerHost) {
     this.#server = server;
-    this.#passwords = new PasswordAlert(server);
+    this.#directives = new DirectiveAlerts(server);
     server.questions.answerWith(TOPIC, () => this.#known());
   }
 
@@ -71,8 +72,8 @@ export class Alerts implements AlertsApi {
       awaited--;
       review();
     };
-    this.#passwords.gather(MEMBERS_MS_MAX, (alert) => {
-      if (alert !== undefined) more.push(alert);
+    this.#directives.gather(MEMBERS_MS_MAX, (alerts) => {
+      for (const alert of alerts) more.push(alert);
       arrived();
     });
     group.renew(() => {
@@ -99,6 +100,7 @@ export class Alerts implements AlertsApi {
       ...this.#own(),
       ...group.health.flatMap(healthAlerts),
       ...zoneAlerts(group.states),
+      ...snapshotterAlerts(this.#server.snapshots),
       ...group.states
         .filter(({ connected }) => !connected)
         .map(({ name }): Alert => ({

@@ -77,7 +77,7 @@ export class CommandWatch implements CommandWatcher {
   }
 
   configured(): void {
-    const { values } = this.#server.options.config;
+    const { values, clusterEnabled } = this.#server.options.config;
     this.leastMs = Math.min(
       orNever(values['slowlog-log-slower-than']) / 1000,
       values['latency-monitor-threshold'] || Infinity,
@@ -87,7 +87,7 @@ export class CommandWatch implements CommandWatcher {
     const isTiming = this.leastMs < Infinity;
     this.#quickArgumentsMax = isTiming ? QUICK_ARGUMENTS_MAX : Infinity;
     this.#quickBytesMax = Math.min(isTiming ? QUICK_BYTES_MAX : Infinity, this.#leastRequestBytes - FRAMING_BYTES_MAX);
-    this.slotUsage.enable(values['cluster-enabled'] ? values['cluster-slot-stats-enabled'] : []);
+    this.slotUsage.enable(clusterEnabled ? values['cluster-slot-stats-enabled'] : []);
     this.#chooseTiming();
     for (const log of Object.values(this.logs)) log.trim();
   }

@@ -3,6 +3,8 @@
 //
 // What must hold:
 // - Failed deletions are logged, but disturb neither archive nor snapshots. Some stores don't let us delete.
+// - The rules are asked for after the listing, which may take long. A pass without rules deletes nothing, and is
+//   repeated once there are some.
 // - A deletion rests only on objects that were listed just now. Only the hourly pass lists all of a large archive. The
 //   others delete no segments, and only snapshots behind a valid one in the part that they have listed.
 import { errorText } from '../../base/errors.ts';
@@ -21,6 +23,7 @@ import { planRetention, type RetentionPlan, type RetentionRules } from '../archi
 import { isSnapshotError } from '../archive/stored-snapshot.ts';
 import { isStoreTrouble, type ChangeSignal } from './change-signal.ts';
 import { KeptCatalog } from './kept-catalog.ts';
+import type { PolicyKeeper } from './policy-keeper.ts';
 import type { RecordKeeper } from './record-keeper.ts';
 
 const EVERY_MS = 3_600_000;
@@ -39,6 +42,7 @@ export interface RetentionOptions {
   readonly clock: Clock;
   readonly signal: ChangeSignal;
   readonly rules: RetentionRules;
+  readonly policy?: Pick<PolicyKeeper, 'retentionOf'> | undefined;
   readonly record?: RecordKeeper | undefined;
 }
 
@@ -50,6 +54,8 @@ export class Retention {
   /** Last snapshot that was read as the oldest and found sound, and the monotonic time of that. */
   #checked = { folder: '', atMs: -Infinity };
   #leftoversMs = -Infinity;
+  /** True if the last pass had no rules. */
+  #isOwed = false;
   /** Number of attempts to delete that have ended, also by a failure. */
   passes = 0;
 
@@ -66,7 +72,7 @@ export class Retention {
     let retryMs = RETRY_MS_MIN;
     for (;;) {
       const index = publishedIndex();
-      const isFull = clock.monotonicMs() >= fullMs;
+      const isFull = clock.monotonicMs() >= fullMs || (this.#isOwed && this.#rules !== undefined);
       if (index > 0 && (index > doneIndex || isFull)) {
         const isDone = await this.#tryOnce(index, isFull, retryMs);
         this.passes++;
@@ -76,6 +82,12 @@ export class Retention {
         if (isFull) retryMs = isDone ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX);
       } else await signal.wait();
     }
+  }
+
+  /** Undefined while nothing may be deleted. */
+  get #rules(): RetentionRules | undefined {
+    const { policy, rules } = this.#options;
+    return policy === undefined ? rules : policy.retentionOf(rules);
   }
 
   async #tryOnce(publishedIndex: number, isFull: boolean, retryMs: number): Promise<boolean> {
@@ -98,14 +110,18 @@ export class Retention {
   }
 
   async once(publishedIndex: number, isFull = true): Promise<void> {
-    const { store, clusterId, logger, signal, rules } = this.#options;
+    const { store, clusterId, logger, signal } = this.#options;
+    this.#isOwed = false;
     // A short window keeps the archive small, and its store may have no room for another hour of it.
-    const listsAll = isFull || rules.windowMs <= EVERY_MS;
+    const listsAll = isFull || (this.#rules?.windowMs ?? Infinity) <= EVERY_MS;
     if (listsAll) await this.#options.record?.check();
     const { catalog, freshFrom } = await (listsAll ? this.catalog.readAll() : this.catalog.readRecent());
+    const rules = this.#rules;
+    this.#isOwed = rules === undefined;
+    if (rules === undefined) return;
     // The keys of segments sort before those of all snapshots.
     const keptUpTo = freshFrom === undefined ? '' : snapshotsFrom(clusterId, freshFrom + 1).after;
-    const plan = await this.#plan(catalog, publishedIndex, keptUpTo);
+    const plan = await this.#plan(catalog, rules, publishedIndex, keptUpTo);
     const warnings = plan.warnings.join('; ');
     if (warnings !== '' && warnings !== this.#warned) logger.warn({ warnings }, 'the object store is inconsistent');
     this.#warned = warnings;
@@ -140,9 +156,13 @@ export class Retention {
    * Reads the oldest snapshot that stays, since the archive can rebuild all others but not that one. If it is damaged,
    * the plan keeps what would be needed without it too. No key up to `keptUpTo` is deleted.
    */
-  async #plan(catalog: Catalog, publishedIndex: number, keptUpTo: string): Promise<Omit<RetentionPlan, 'kept'>> {
-    const { clock, rules } = this.#options;
-    const whole = planRetention(catalog, publishedIndex, rules, clock.wallMs());
+  async #plan(
+    catalog: Catalog,
+    rules: RetentionRules,
+    publishedIndex: number,
+    keptUpTo: string,
+  ): Promise<Omit<RetentionPlan, 'kept'>> {
+    const whole = planRetention(catalog, publishedIndex, rules, this.#options.clock.wallMs());
     const plan = { ...whole, deletions: whole.deletions.filter((key) => key > keptUpTo) };
     const oldest = plan.kept.find(({ manifest }) => manifest !== undefined);
     if (plan.deletions.length === 0 || oldest === undefined || this.#onlyThins(catalog, plan.deletions, oldest))
@@ -150,7 +170,7 @@ export class Retention {
     const damage = await this.#damageOf(oldest);
     if (damage === undefined) return plan;
     const snapshots = catalog.snapshots.filter((one) => one !== oldest);
-    const without = await this.#plan({ ...catalog, snapshots }, publishedIndex, keptUpTo);
+    const without = await this.#plan({ ...catalog, snapshots }, rules, publishedIndex, keptUpTo);
     const needless = new Set(without.deletions);
     return {
       deletions: plan.deletions.filter((key) => needless.has(key)),

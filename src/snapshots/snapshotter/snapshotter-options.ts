@@ -8,6 +8,7 @@ import type { Publisher } from '../../base/interfaces/publisher.ts';
 import type { MachineDefinition } from '../../engine/machine/definition.ts';
 import type { RetentionRules } from '../archive/retention-plan.ts';
 import type { Seed, VerifiedNote } from '../archive/stored-snapshot.ts';
+import type { PolicyKeeper } from './policy-keeper.ts';
 import type { SnapshotNodes } from './puller.ts';
 import type { RecordKeeper } from './record-keeper.ts';
 import type { ScheduleRules } from './snapshot-schedule.ts';
@@ -17,7 +18,7 @@ export interface SnapshotterRules extends ScheduleRules {
   readonly archiveIntervalMs: number;
   /** Most bytes of a snapshot that are stored in a second. */
   readonly bytesPerSecond: number;
-  /** Retention rules. With a window of Infinity, only leftovers are deleted. */
+  /** Retention rules, whose window the cluster's replaces. With a window of Infinity, only leftovers are deleted. */
   readonly retention: RetentionRules;
   /** True if the store is a folder in the node's data directory. That is no backup, and is not reported as one. */
   readonly isOwnStore?: boolean;
@@ -44,6 +45,8 @@ export interface SnapshotterOptions {
   /** Returns the hash in hex. */
   readonly sha256: (bytes: Uint8Array) => string;
   readonly rules: SnapshotterRules;
+  /** Without it the rules and the store hold as they are given, whatever the nodes say. */
+  readonly policy?: PolicyKeeper | undefined;
   /** Members to pull snapshots from. Without them the snapshotter replays the log with a machine of its own. */
   readonly nodes?: SnapshotNodes | undefined;
   /** Without it the snapshotter never leaves the work to another. */

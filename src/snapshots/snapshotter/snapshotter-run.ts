@@ -225,6 +225,7 @@ export class SnapshotterRun {
   }
 
   async #main(isTakeover: boolean): Promise<void> {
+    await this.#options.policy?.admit(this.#signal, this.#retries);
     await this.#begin();
     const schedule = this.#schedule;
     if (isTakeover) schedule.notBeforeMs = Math.max(schedule.notBeforeMs, this.#options.clock.wallMs() + TAKEOVER_MS);
@@ -579,7 +580,8 @@ export class SnapshotterRun {
 
   /** Writes a snapshot. undefined: the store or the node failed, and the snapshot is tried again later. */
   async #write(archiver: Archiver): Promise<WrittenSnapshot | undefined> {
-    const { store, clusterId, release, encryptionKeyId, clock, rules } = this.#options;
+    const { store, clusterId, release, policy, clock, rules } = this.#options;
+    const encryptionKeyId = policy?.encrypts === false ? null : this.#options.encryptionKeyId;
     const attempt = this.#attempt;
     let folder: string | undefined;
     this.#state = 'writing';

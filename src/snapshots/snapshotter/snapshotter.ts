@@ -16,6 +16,7 @@
 // - After a crash at any moment, the next run continues from the store: it publishes confirmed snapshots, archives
 //   missing segments, and leaves incomplete snapshots to retention.
 // - The archive is of this log (same-log.ts): otherwise nothing is archived, published or deleted.
+// - The cluster decides the retention and the encryption (policy-keeper.ts).
 // - A failing store or unreachable cluster is tried again for ever, with bounded memory.
 //
 // The simulation has a stand-in for this code. test/snapshots/snapshotter-faults.test.ts runs it under faults.
@@ -48,7 +49,8 @@ export class Snapshotter {
   #run: SnapshotterRun | undefined;
 
   constructor(options: SnapshotterOptions) {
-    this.#options = options;
+    const { policy, store, publisher } = options;
+    this.#options = { ...options, ...(policy && { store: policy.guard(store), publisher: policy.listen(publisher) }) };
     this.#turns = options.identity && new TurnTaking(options.identity, options);
     this.#signal = new ChangeSignal(options.clock);
   }
@@ -69,9 +71,9 @@ export class Snapshotter {
     }
   }
 
-  /** Waits while another snapshotter does the work. Returns true if one did. */
+  /** Waits while another snapshotter does the work, or this one must not. Returns true if another did. */
   async #idle(run: SnapshotterRun): Promise<boolean> {
-    const { publisher, logger } = this.#options;
+    const { publisher, logger, policy } = this.#options;
     if (this.#turns === undefined) return false;
     for (let before: string | undefined; ; await this.#signal.sleep(IDLE_REPORT_MS)) {
       const { others = [], publishedIndex = 0 } = await publisher.report(run.progress()).catch((thrown: unknown) => {
@@ -81,6 +83,7 @@ export class Snapshotter {
       this.#memory.publishedIndex = Math.max(this.#memory.publishedIndex, publishedIndex);
       const worker = await this.#turns.worker(others, true);
       this.#signal.check();
+      if (policy?.lacksKeys === true) continue;
       if (worker === undefined) return before !== undefined;
       if (worker !== before) logger.info({ worker }, 'another snapshotter works on this object store: this one idles');
       before = worker;
@@ -120,9 +123,9 @@ export class Snapshotter {
 
   /** Returns true if a new run may begin. */
   #mayGoOn(thrown: unknown, run: SnapshotterRun): boolean {
-    const { logger, clock } = this.#options;
+    const { logger, clock, policy } = this.#options;
     const memory = this.#memory;
-    if (thrown instanceof Relieved) return true;
+    if (thrown instanceof Relieved || (thrown instanceof OperationalError && policy?.lacksKeys === true)) return true;
     if (thrown instanceof DamagedSegment && !memory.damaged.has(thrown.key)) {
       logger.error(
         { segment: thrown.key, reason: thrown.message },

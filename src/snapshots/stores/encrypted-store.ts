@@ -22,6 +22,7 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:cr
 import { must } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
+import { readObject } from '../../base/interfaces/object-store.ts';
 import type {
   ByteSource,
   GetOptions,
@@ -210,6 +211,11 @@ export class EncryptedStore implements ObjectStore {
 export function objectKeyId(header: Uint8Array): string | undefined {
   if (!MAGIC.every((byte, at) => header[at] === byte)) return undefined;
   return Buffer.from(header.subarray(KEY_ID_AT + 1, KEY_ID_AT + 1 + (header[KEY_ID_AT] ?? 0))).toString('latin1');
+}
+
+/** Reads the header of an object. `store` must be opened without keys. */
+export async function isEncryptedObject(store: ObjectStore, key: string): Promise<boolean> {
+  return objectKeyId(await readObject(store, key, { range: { from: 0, to: ENCRYPTED_HEADER_BYTES } })) !== undefined;
 }
 
 const damaged = (text: string): OperationalError => new OperationalError('OBJECT_DAMAGED', text);

@@ -257,7 +257,7 @@ describe('errors of the cluster', () => {
 
   test('a database that the cluster lacks is never logged', () => {
     const { cache, node } = new CacheNode();
-    Object.assign(node.server.options.config.values, { 'memcached-database': 16 });
+    node.machine.settings['memcached-database'] = 16;
     expect(cache.ask('set a 0 0 1', 'x', 'mn')).toBe(
       'SERVER_ERROR ERR memcached-database is 16, but the cluster has 16 databases | MN',
     );

@@ -105,13 +105,19 @@ describe('declarations', () => {
   });
 
   test('replicated directives are the replicated settings, with their defaults', () => {
-    expect(DIRECTIVE_NAMES.filter((name) => directive(name).replicated).sort()).toEqual(
+    expect(DIRECTIVE_NAMES.filter((name) => directive(name).scope === 'replicated').sort()).toEqual(
       [...REPLICATED_SETTING_NAMES].sort(),
     );
     expect(Object.keys(new ReplicatedSettings()).sort()).toEqual([...REPLICATED_SETTING_NAMES, SCRIPT_CEILING].sort());
     // A log that lacks a setting runs with the class's value, so a new default changes only the configuration.
     const newer = { 'reply-forms': REPLY_FORMS.indexOf('redis-8'), 'admin-scope': ADMIN_SCOPES.indexOf('cluster') };
-    expect(node().config.seed()).toEqual(Object.assign(new ReplicatedSettings(), newer));
+    const joint = {
+      'snapshot-retention': 604_800,
+      'memcached-database': 15,
+      'memcached-maxmemory': 0,
+      'cluster-enabled': 0,
+    };
+    expect(node().config.seed()).toEqual(Object.assign(new ReplicatedSettings(), newer, joint));
     expect(replicatedSettingOf('HASH-MAX-ziplist-value')).toBe('hash-max-listpack-value');
     expect(replicatedSettingOf('constructor')).toBeUndefined();
   });
@@ -353,6 +359,8 @@ describe('CONFIG REWRITE', () => {
       expect({ ...again, [SCRIPT_CEILING]: 0 }, `seed ${seed} round ${round}`).toEqual({
         ...config.values,
         ...settings,
+        'backup-encryption': 'auto',
+        'cluster-enabled': false,
         maxmemory: config.maxmemory,
         'reply-forms': REPLY_FORMS[settings['reply-forms']],
         'search-approximate': NO_OR_YES[settings['search-approximate']],

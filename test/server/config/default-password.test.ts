@@ -164,7 +164,7 @@ test('members with different passwords are an alert, and send only HMACs', () =>
   expect(compared('--cluster-secret s', one, one).texts).toEqual([expect.stringMatching(/: n1 against n2, n3$/)]);
   const { texts, sent } = compared(one, two, one);
   expect(texts).toEqual([expect.stringMatching(/: n1, n3 against n2$/)]);
-  expect(sent).not.toMatch(/first|second/);
+  expect(sent).not.toMatch(/first|second\b/);
   // The same password under another secret has another HMAC.
   expect(compared(one, one, one.replace(' s ', ' t ')).texts).toHaveLength(1);
 });

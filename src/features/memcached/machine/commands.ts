@@ -274,7 +274,7 @@ function flush(context: CommandContext): void {
   reply.ok();
 }
 
-/** Keeps FLUSH in memcached-database. Only the client's node can check that, since the directive is its own. */
+/** Keeps FLUSH in memcached-database. The client's node checks that, since an older log lacks the setting. */
 function flushForLog(args: Args, server: ServerApi, _users: unknown, session: SessionApi): readonly string[] | string {
   const database = server.config.get(['memcached-database'])[0]?.[1];
   if (String(session.db) !== database)

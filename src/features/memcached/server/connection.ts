@@ -111,7 +111,7 @@ export class MemcachedConnection implements CommandSource, ReplySocket, RequestH
     const { kind, args: command, answer } = request;
     const missing = this.#port.refusal;
     const refusal = kind === 'none' || kind === 'auth' ? undefined : (missing ?? this.#userRefusal);
-    if (missing === undefined) this.#session.db = this.#server.options.config.values['memcached-database'];
+    if (missing === undefined) this.#session.db = this.#server.options.config.joint('memcached-database');
     if (command === QUIT) this.#state = 'quit';
     this.commandEnd = frameInto(args, refusal === undefined ? command : NOOP);
     const unanswered = { kind, answer, refusal, next: undefined };

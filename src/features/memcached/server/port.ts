@@ -63,7 +63,7 @@ export class MemcachedPort implements OtherProtocol, Port {
   get refusal(): string | undefined {
     const { machine } = this.#server.engine;
     if (!machine.bootstrapped) return this.#server.accounts.noUsersError;
-    const number = this.#values['memcached-database'];
+    const number = this.#server.options.config.joint('memcached-database');
     const { databases } = machine.keyspace;
     return number < databases
       ? undefined
@@ -71,8 +71,10 @@ export class MemcachedPort implements OtherProtocol, Port {
   }
 
   get #database(): Database | undefined {
-    const { machine } = this.#server.engine;
-    return this.refusal === undefined ? machine.keyspace.database(this.#values['memcached-database']) : undefined;
+    const { engine, options } = this.#server;
+    return this.refusal === undefined
+      ? engine.machine.keyspace.database(options.config.joint('memcached-database'))
+      : undefined;
   }
 
   itemStateOf(key: string): number | undefined {
@@ -104,7 +106,7 @@ export class MemcachedPort implements OtherProtocol, Port {
 
   get #limitBytes(): number {
     const { config, process } = this.#server.options;
-    return this.#values['memcached-maxmemory'] || config.maxmemory || process().systemBytes;
+    return config.joint('memcached-maxmemory') || config.maxmemory || process().systemBytes;
   }
 
   #ofProcess(): Fields {
@@ -142,7 +144,7 @@ export class MemcachedPort implements OtherProtocol, Port {
 
   #settings(): Fields {
     const { accounts, options } = this.#server;
-    const evicts = this.#values['memcached-maxmemory'] > 0 || options.config.maxmemoryPolicy !== 'noeviction';
+    const evicts = options.config.joint('memcached-maxmemory') > 0 || options.config.maxmemoryPolicy !== 'noeviction';
     const needsLogin = accounts.isOpen ? 'no' : 'yes';
     return [
       ['maxbytes', this.#limitBytes],

@@ -8,15 +8,17 @@ import { MemcachedPort } from './port.ts';
 /** Limit of memcached-database. Keys record either the time or the frequency of their use. */
 class CacheLimit implements MemoryLimit {
   readonly #config: Config;
-  readonly database: number;
 
   constructor(config: Config) {
     this.#config = config;
-    this.database = config.values['memcached-database'];
+  }
+
+  get database(): number {
+    return this.#config.joint('memcached-database');
   }
 
   get maxmemory(): number {
-    return this.#config.values['memcached-maxmemory'];
+    return this.#config.joint('memcached-maxmemory');
   }
 
   get maxmemoryPolicy(): string {

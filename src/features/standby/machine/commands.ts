@@ -4,9 +4,14 @@ import { must } from '../../../base/assert.ts';
 import {
   assignSetting,
   IMPLIED_SETTINGS,
+  isBackupSetting,
   isReplicatedSettingValue,
   isSettingAt,
+  type ReplicatedSettings,
   settingFromText,
+  type SettingValue,
+  UNDECIDED,
+  YES,
 } from '../../../base/replicated-settings.ts';
 import { SlotSet } from '../../../base/slot-set.ts';
 import { replyOutcome, replyOutcomeLater } from '../../../commands/common/reply-forms.ts';
@@ -181,6 +186,10 @@ function becomeStandby(context: CommandContext): string | undefined {
   return clusterRoleOf(context).becomeStandby(primary, hasKeys(context), args.count > 4);
 }
 
+/** A standby keeps its own retention. Its backup has the primary's data, so it takes encryption unless it has chosen. */
+const takes = (own: ReplicatedSettings, name: string, value: SettingValue): boolean =>
+  !isBackupSetting(name) || (name === 'backup-encryption' && value === YES && own[name] === UNDECIDED);
+
 /**
  * Syntax: steps json | FOLLOW json [FLUSH] | PROBLEM text; in a step also USERS ALL|SOME (name rules)…, SETTINGS
  * (name value)…, DEFINITIONS (name text)…, STAMPS ALL|SOME json and IDS …. Only nodes write these, so their form is not
@@ -204,7 +213,11 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'SETTINGS')) {
     const sent = pairsFrom(args, 3).map(([name, text]) => [name, settingFromText(name, text)] as const);
     for (const [name, value] of [...IMPLIED_SETTINGS, ...sent])
-      if (isSettingAt(old.version, name) && isReplicatedSettingValue(old.version, name, value))
+      if (
+        isSettingAt(old.version, name) &&
+        isReplicatedSettingValue(old.version, name, value) &&
+        takes(settings, name, value)
+      )
         assignSetting(settings, name, value);
     // A longer retention lets the primary accept ids from further ahead.
     if (ids?.lacksSome === true) ids.mayLackBefore(horizonMs());

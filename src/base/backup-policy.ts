@@ -1,0 +1,57 @@
+// The cluster's rules for its backup, as each node tells them to the snapshotters that report to it.
+import { isCount, isRecord } from './checks.ts';
+import { UNDECIDED } from './replicated-settings.ts';
+
+/** Values of `backup-encryption`, the strictest first. */
+const ENCRYPTIONS = ['yes', 'auto', 'no'] as const;
+export type BackupEncryption = (typeof ENCRYPTIONS)[number];
+
+export interface BackupPolicy {
+  /** The setting `snapshot-retention`, or UNDECIDED. Absent while the node's state may be outdated. */
+  readonly retentionSeconds?: number | undefined;
+  /** Longest retention of the members, while the setting is undecided. Absent unless all of them have named theirs. */
+  readonly longestSeconds?: number | undefined;
+  readonly encryption: BackupEncryption;
+  /** False while the node has yet to learn whether the cluster encrypts. */
+  readonly isSure: boolean;
+}
+
+/** Reasons for which a snapshotter does not follow the policy: it has no keys, or its own retention is longer. */
+export const OBJECTIONS = ['keys', 'retention'] as const;
+export type Objection = (typeof OBJECTIONS)[number];
+
+/** Returns the seconds for which a retention keeps history. */
+export const keptSeconds = (retention: number): number => (retention === 0 ? Infinity : retention);
+
+export function longestRetention(retentions: ReadonlyArray<number | undefined>): number | undefined {
+  const known = retentions.filter((one) => one !== undefined);
+  return known.includes(0) ? 0 : known.toSorted((a, b) => b - a)[0];
+}
+
+/** Returns the strictest of several members' policies, which differ while a change spreads. */
+export function strictestPolicy(policies: readonly BackupPolicy[]): BackupPolicy | undefined {
+  const isSure = policies.some((policy) => policy.isSure);
+  const counted = policies.filter((policy) => policy.isSure === isSure);
+  const encryption = ENCRYPTIONS.find((one) => counted.some((policy) => policy.encryption === one));
+  if (encryption === undefined) return undefined;
+  return {
+    retentionSeconds: longestRetention(policies.map(({ retentionSeconds }) => retentionSeconds)),
+    longestSeconds: longestRetention(policies.map(({ longestSeconds }) => longestSeconds)),
+    encryption,
+    isSure,
+  };
+}
+
+/** Returns undefined for a value of another form. */
+export function backupPolicyFrom(value: unknown): BackupPolicy | undefined {
+  if (!isRecord(value)) return undefined;
+  const { retentionSeconds, longestSeconds, isSure } = value;
+  const encryption = ENCRYPTIONS.find((one) => one === value['encryption']);
+  if (encryption === undefined) return undefined;
+  return {
+    retentionSeconds: isCount(retentionSeconds) || retentionSeconds === UNDECIDED ? retentionSeconds : undefined,
+    longestSeconds: isCount(longestSeconds) ? longestSeconds : undefined,
+    encryption,
+    isSure: isSure === true,
+  };
+}
