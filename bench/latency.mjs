@@ -1,5 +1,7 @@
 // Measures the latency of GET and SET, with one client and with 50, each with one command in flight.
 import { closedLoop, percentile, twelveDigits } from './lib/load.mjs';
+import { peersOf } from './lib/options.mjs';
+import { LEASE_PEER, PEER_NAMES } from './lib/peers.mjs';
 import { alternate, fixed, medians, printTable, record } from './lib/results.mjs';
 import { encode } from './lib/resp.mjs';
 
@@ -46,7 +48,7 @@ async function measure(peer, load, requests) {
 export async function benchLatency(options, peers) {
   const running = [];
   try {
-    for (const name of options.peers) running.push(await peers.start(name, { watchStalls: true }));
+    for (const name of peersOf(options, [...PEER_NAMES, LEASE_PEER])) running.push(await peers.start(name, { watchStalls: true }));
     for (const peer of running) for (const load of LOADS) await measure(peer, load, 500);
     const samples = await alternate({
       rounds: options.rounds,

@@ -163,6 +163,12 @@ const KINDS = {
     nodes: 3,
     command: holdfast(3, '--reliable-pops', 'queue:*'),
   },
+  'holdfast-3-lease': {
+    title: 'Holdfast, three nodes (leader), `read-consistency lease`',
+    offset: 36,
+    nodes: 3,
+    command: holdfast(3, '--read-consistency', 'lease'),
+  },
   'holdfast-1-memcached': { title: 'Holdfast, one node', offset: 16, nodes: 1, command: withMemcachedPort(1) },
   'holdfast-3-memcached': {
     title: 'Holdfast, three nodes (leader)',
@@ -194,6 +200,8 @@ export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
 /** For the bench of workloads: keeps the pops of Sidekiq's queues. */
 export const RELIABLE_PEER = 'holdfast-3-reliable';
+/** For the bench of latency: its leader reads without a round trip. */
+export const LEASE_PEER = 'holdfast-3-lease';
 /** For the bench of a witness. */
 export const WITNESS_PEER = 'holdfast-2-log';
 /** For the bench that moves slots. */
@@ -217,6 +225,7 @@ export const CHOOSABLE_PEERS = [
   'holdfast-1',
   ...IO_THREAD_PEERS,
   'holdfast-3',
+  LEASE_PEER,
 ];
 /**
  * Returns the peers, each of Holdfast followed by its twin of the base build.
