@@ -76,7 +76,6 @@ export interface EngineOptions {
   readonly bootstrap: () => Bootstrap;
   /** Name of this node if it has machine-version-hold. */
   readonly holdsVersionAs?: string | undefined;
-  readonly readConsistency: 'lease' | 'quorum';
   /** Returns the time after a loss of leadership at which clients of unsettled writes are told UNCERTAIN. */
   readonly uncertainAfterMs: () => number;
   /** Time for which writes and reads wait for a leader before they are refused. */

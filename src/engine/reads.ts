@@ -2,7 +2,8 @@
 //
 // What must hold (docs/guarantees.md):
 // - A linearizable ticket's index is at least the commit index of the cluster at the moment when the ticket was taken:
-//   by the lease if this node holds it, else by a read-index round that began after that moment.
+//   by a read-index round that began after that moment, or by a lease in the shared cell. Consensus publishes a lease
+//   only for a single voter, or with read-consistency lease.
 // - A ticket is served exactly once, when applied ≥ its index, or failed.
 import type { LogClock } from '../base/log-clock.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
@@ -29,7 +30,7 @@ export interface ReadsState {
 const READ_RETRY_MS = 20;
 
 export function makeReads(
-  { machine, cell, link, clock, leaderWaitMs, readConsistency }: EngineOptions,
+  { machine, cell, link, clock, leaderWaitMs }: EngineOptions,
   logClock: LogClock,
 ): Reads {
   return new Reads({
@@ -39,7 +40,6 @@ export function makeReads(
     logClock,
     state: machine,
     timeoutMs: leaderWaitMs,
-    useLease: readConsistency === 'lease',
   });
 }
 
@@ -50,7 +50,6 @@ export class Reads {
   readonly #logClock: LogClock;
   readonly #state: ReadsState;
   readonly #timeoutMs: number;
-  readonly #useLease: boolean;
   /** Tickets whose index is known and not yet applied. */
   #waiting: ReadTicket[] = [];
   /** Tickets that the round under way answers. */
@@ -74,7 +73,6 @@ export class Reads {
     logClock: LogClock;
     state: ReadsState;
     timeoutMs: number;
-    useLease: boolean;
   }) {
     this.#cell = options.cell;
     this.#link = options.link;
@@ -82,7 +80,6 @@ export class Reads {
     this.#logClock = options.logClock;
     this.#state = options.state;
     this.#timeoutMs = options.timeoutMs;
-    this.#useLease = options.useLease;
   }
 
   /** Returns true if a read at this level may be served from the present state; sets `timeMs`. Allocates nothing. */
@@ -91,7 +88,6 @@ export class Reads {
     if (!state.bootstrapped) return false;
     switch (level.kind) {
       case 'linearizable': {
-        if (!this.#useLease) return false;
         const cell = this.#cell;
         cell.load();
         if (!cell.selfIsLeader || state.appliedIndex < cell.commit) return false;
@@ -127,7 +123,7 @@ export class Reads {
       ticket.index = level.index;
     } else if (level.kind === 'eventual') {
       ticket.index = 0;
-    } else if (this.#useLease) {
+    } else {
       const cell = this.#cell;
       cell.load();
       if (cell.selfIsLeader && now < cell.leaseUntilMs) {

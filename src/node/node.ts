@@ -458,7 +458,6 @@ export class Node {
         ],
       }),
       holdsVersionAs: values['machine-version-hold'] ? values['node-id'] : undefined,
-      readConsistency: values['read-consistency'],
       uncertainAfterMs: () => config.values['uncertain-after-ms'],
       leaderWaitMs: LEADER_WAIT_ELECTIONS * values['election-timeout-ms'],
       discard,

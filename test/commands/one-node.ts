@@ -242,7 +242,6 @@ export class OneNode {
         hashKey: new Uint8Array(16),
         settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
       }),
-      readConsistency: 'lease',
       uncertainAfterMs: () => 5000,
       leaderWaitMs: 5000,
     });

@@ -11,7 +11,7 @@ const shared = sharedCluster();
 test.each(['lease', 'quorum'])(
   'linearizable with read-consistency %s: a write through one node is read through any other',
   async (level) => {
-    const cluster = level === 'lease' ? shared() : await startCluster({ directives: ['--read-consistency', level] });
+    const cluster = level === 'quorum' ? shared() : await startCluster({ directives: ['--read-consistency', level] });
     const clients = await Promise.all(cluster.nodes.map((node) => node.connect()));
     for (let i = 0; i < ROUNDS; i++) {
       const writer = clients[i % 3];

@@ -365,7 +365,6 @@ export class ManualNode {
         hashKey,
         settings: REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const),
       }),
-      readConsistency: 'lease',
       uncertainAfterMs: () => 1000,
       leaderWaitMs: 2000,
       startsBehind: { index: ManualNode.startsBehind, term: 1, timeMs: 0 },

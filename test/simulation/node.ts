@@ -411,7 +411,6 @@ export class Life {
         hashKey: Uint8Array.from({ length: HASH_KEY_BYTES }, () => prng.below(256)),
         settings: sim.settings.replicated,
       }),
-      readConsistency: sim.options.readConsistency,
       uncertainAfterMs: () => 3 * electionMs,
       leaderWaitMs: 4 * electionMs,
       startsBehind: engineBase(this.marks, store),

@@ -27,7 +27,7 @@ import { RaftCore } from './core.ts';
 import { campaign, comesLast, handleVoteRequest, handleVoteResponse, tickElection } from './election.ts';
 import { acceptLeader, handleAppend, handleHeartbeat, handleTimeoutNow } from './follower.ts';
 import { messageError } from './message.ts';
-import { committedInTerm, followerRead, handleReadIndexResponse, leaderRead, leaseUntilMs } from './reads.ts';
+import { committedInTerm, followerRead, handleReadIndexResponse, leaderRead, leaseUntilMs, trustsLease } from './reads.ts';
 import {
   appendEntry,
   broadcastAppend,
@@ -402,8 +402,8 @@ export class RaftNode {
    * driver publishes it before it sends the messages of the next Ready.
    */
   leaseUntilMs(): number {
-    const { leadership, config } = this.#core;
-    if (leadership === undefined || config.readConsistency !== 'lease') return -Infinity;
+    const { leadership } = this.#core;
+    if (leadership === undefined || !trustsLease(this.#core)) return -Infinity;
     return leaseUntilMs(this.#core, leadership);
   }
 

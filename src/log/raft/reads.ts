@@ -60,8 +60,16 @@ export function leaseUntilMs(core: RaftCore, leadership: Leadership): number {
   return untilMs - core.config.leaseDriftMs;
 }
 
+/**
+ * Returns whether the lease may stand for a round. That of a single voter rests on no clock, since nobody can be elected
+ * without its vote. It still runs out, so that the engine notices a consensus thread that hangs.
+ */
+export function trustsLease(core: RaftCore): boolean {
+  return core.config.readConsistency === 'lease' || core.isSingleVoter;
+}
+
 function holdsLease(core: RaftCore, leadership: Leadership): boolean {
-  return core.config.readConsistency === 'lease' && core.nowMs < leaseUntilMs(core, leadership);
+  return trustsLease(core) && core.nowMs < leaseUntilMs(core, leadership);
 }
 
 /** Handles a read of this node or of a follower. core.nowMs must be the present. */

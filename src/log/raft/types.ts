@@ -184,7 +184,7 @@ export interface RaftConfig {
   readonly uncommittedBytesMax: number;
   /** Memory of the entries that a leader's disk lacks, above which commits wait for that disk. */
   readonly unsyncedBytesMax: number;
-  /** Proof behind a read index: the lease if the leader holds one, or always a quorum round. */
+  /** Proof behind a read index: the lease if the leader holds one, or a quorum round unless it is the only voter. */
   readonly readConsistency: 'lease' | 'quorum';
   /**
    * Delays a new commit index until RaftNode.sendCommit, unless entries carry it first: under load that halves the

@@ -490,12 +490,12 @@ const cluster = {
   }),
   ...memberDirectives,
   ...startDirectives,
-  'read-consistency': oneOf('lease', ['lease', 'quorum'], {
+  'read-consistency': oneOf('quorum', ['quorum', 'lease'], {
     group: 'cluster',
     scope: 'node',
     docs:
-      'How the leader confirms its leadership before a linearizable read: by its lease (which assumes bounded ' +
-      'clock drift), or by asking a majority.',
+      'How the leader confirms its leadership before a linearizable read. quorum: it asks a majority. lease: it ' +
+      'saves that round trip, but reads can be stale if its clock stops, as in a suspended virtual machine.',
   }),
   'follower-writes': oneOf('forward', ['forward', 'moved', 'error'], {
     group: 'cluster',

@@ -165,6 +165,12 @@ describe('a leader', () => {
     expect(leading(3, { readConsistency: 'quorum' }).cell).toMatchObject({ leaseUntilMs: 0, leads: true });
   });
 
+  test('needs no round as the only voter, also with read-consistency quorum', () => {
+    const node = new Follower(['n1'], undefined, { readConsistency: 'quorum' });
+    node.clock.pass(100);
+    expect(shown(node)).toEqual({ hasLease: true, leads: true, engineKnows: 1 });
+  });
+
   test.each([
     ['[halted-is-silent] its log has failed', failLog],
     ['[full-is-paused] its disk is full', fillDisk],

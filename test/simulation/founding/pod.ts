@@ -312,7 +312,7 @@ export class Pod {
       electionTicks: 8,
       heartbeatTicks: 2,
       leaseDriftMs: 10,
-      readConsistency: 'lease',
+      readConsistency: 'quorum',
       rejoin: (reason) => {
         // A late heartbeat may speak of the directory that a returned one has displaced.
         if (directory.hasReturned !== true)
