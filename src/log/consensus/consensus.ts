@@ -118,7 +118,7 @@ export class Consensus {
     const isConnected = (node: number): boolean => this.#peers.isConnected(node);
     const proposals = (this.#proposals = new ProposalIndex(link));
     this.#queue = new ProposalQueue(raft, link, proposals);
-    this.#reads = new ReadRequests(raft, link, () => this.#logTimeMs());
+    this.#reads = new ReadRequests(raft, options, guard, () => this.#logTimeMs());
     const disk = new OwnDisk(options.store);
     this.#absence = new Absence(options, {
       disk,
@@ -551,6 +551,7 @@ export class Consensus {
       if (this.#writer.hasValues) this.#writer.persist();
       this.#publish();
       if (this.#raft.holdsCommit && this.#commitNotifier.held()) this.#handleReadies();
+      this.#reads.timeRound();
       this.#feed?.committed();
       this.#membersMoved();
     } finally {

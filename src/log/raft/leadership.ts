@@ -62,6 +62,10 @@ export class Leadership {
   /** Number of the newest heartbeat round; each term counts from 1. */
   round = 0;
   roundSentMs = -Infinity;
+  /** Newest round that a quorum has answered. */
+  confirmedRound = 0;
+  /** Newest round, if it went to the prompt members only and no quorum has answered it yet; otherwise 0. */
+  narrowRound = 0;
   /** Newest round that a tick started. */
   tickRound = 0;
   /** Member that is to take over; 0 without a transfer. While set, proposals are refused. */

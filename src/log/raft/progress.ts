@@ -92,6 +92,8 @@ export class Progress {
   isForgetful = false;
   /** Newest heartbeat round that the follower answered. */
   ackedRound = 0;
+  /** True for a voter whose answer was among those that made the last quorum. Rounds for reads go only to these. */
+  isPrompt = false;
   /** First round whose answers count: earlier ones may come from an earlier incarnation. */
   countedRoundMin = 1;
   /** Time on the leader's clock until which the follower has promised to give no vote. */
@@ -260,6 +262,7 @@ export class Progress {
   /** Ignores answers to `round` and all before it. */
   forgetRounds(round: number): void {
     this.ackedRound = 0;
+    this.isPrompt = false;
     this.promisedUntilMs = -Infinity;
     this.countedRoundMin = round + 1;
   }

@@ -15,6 +15,7 @@
 //   detected by silence.
 // - Snapshots go by reference: a follower answers when it has fetched and restored one, however long that takes.
 // - Numbers of rounds and reads replace etcd's opaque contexts.
+// - A round for reads goes only to a quorum, and a follower's request for a read index counts as its answer (reads.ts).
 // - A configuration is in force from its append on, as in the thesis (etcd: from its application), and the leader
 //   always ends a joint one at once.
 // - A witness campaigns last, and hands over as soon as it can (election.ts, transfer.ts). So does a member that is out.
@@ -27,7 +28,7 @@ import { RaftCore } from './core.ts';
 import { campaign, comesLast, handleVoteRequest, handleVoteResponse, tickElection } from './election.ts';
 import { acceptLeader, handleAppend, handleHeartbeat, handleTimeoutNow } from './follower.ts';
 import { messageError } from './message.ts';
-import { committedInTerm, followerRead, handleReadIndexResponse, leaderRead, leaseUntilMs, trustsLease } from './reads.ts';
+import { committedInTerm, followerRead, handleReadIndexResponse, leaderRead, leaseUntilMs, startRound, trustsLease } from './reads.ts';
 import {
   appendEntry,
   broadcastAppend,
@@ -277,6 +278,18 @@ export class RaftNode {
     this.#observe(nowMs);
     if (core.leadership === undefined) followerRead(core, context);
     else leaderRead(core, core.leadership, core.id, context);
+  }
+
+  /** Number of the round for which reads wait, if only a bare quorum was asked; otherwise 0. */
+  get narrowRound(): number {
+    return this.#core.leadership?.narrowRound ?? 0;
+  }
+
+  /** Asks all members, if a narrow round is still unanswered. Optional: the next tick's round does the same. */
+  widenRound(nowMs: number): void {
+    const { leadership } = this.#core;
+    this.#observe(nowMs);
+    if (leadership !== undefined && leadership.narrowRound !== 0) startRound(this.#core, leadership);
   }
 
   /** True for a while after a start: this node keeps a promise that it may have given before, and does not vote. */
