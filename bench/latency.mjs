@@ -48,7 +48,8 @@ async function measure(peer, load, requests) {
 export async function benchLatency(options, peers) {
   const running = [];
   try {
-    for (const name of peersOf(options, [...PEER_NAMES, LEASE_PEER])) running.push(await peers.start(name, { watchStalls: true }));
+    for (const name of peersOf(options, [...PEER_NAMES, LEASE_PEER]))
+      running.push(await peers.start(name, { watchStalls: true }));
     for (const peer of running) for (const load of LOADS) await measure(peer, load, 500);
     const samples = await alternate({
       rounds: options.rounds,

@@ -39,7 +39,7 @@ import { PoisonCommands, refuseAgain } from './poison-commands.ts';
 import { ProposalResolver, NOT_APPLIED } from './proposal-resolver.ts';
 import { Proposals, type Proposal } from './proposals.ts';
 import { Readiness } from './readiness.ts';
-import { makeReads, type Reads } from './reads.ts';
+import { Reads } from './reads.ts';
 import { RecordReplies } from './record-replies.ts';
 import { ReplayShortcut } from './replay-shortcut.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
@@ -173,7 +173,10 @@ export class Engine implements ApplyHost {
       () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty && !this.hasOpenWork(),
     );
     this.#applyLoop = new ApplyLoop(machine, options.clock, this, options.pace);
-    this.reads = makeReads(options, this.logClock);
+    this.reads = new Reads(options, this.logClock, {
+      exist: () => this.isLeader && this.#batch.count > 0,
+      flush: () => this.flush(),
+    });
     this.#readiness = new Readiness(options);
   }
 
@@ -453,6 +456,7 @@ export class Engine implements ApplyHost {
     const id = this.#nextProposal++;
     this.#proposals.add(id, entry, openedMs, this.#options.clock.monotonicMs(), openedMs + patienceMs(this.#options));
     this.logQuota.proposed(entry.length);
+    this.reads.onProposal(id);
     this.outbox.send({ type: 'propose', id, term: this.term, entry });
     return id;
   }
@@ -639,7 +643,7 @@ export class Engine implements ApplyHost {
       this.#options.host.compared();
     }
     this.#snapshotWriter?.endEntry();
-    this.reads.onApplied();
+    this.reads.onEntry(committed);
   }
 
   endEntries(): void {

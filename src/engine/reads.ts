@@ -1,19 +1,25 @@
-// Decisions when a read may be served. Owns the tickets of waiting reads and the read-index rounds that answer them.
+// Decisions when a read may be served. Owns the tickets of waiting reads and the rounds that confirm them.
+//
+// A round is a request to consensus for a read index. On the leader it may instead ride on an entry that leaves anyway:
+// once that entry is committed, every write that was acknowledged before it left lies before it in the log.
 //
 // What must hold (docs/guarantees.md):
 // - A linearizable ticket's index is at least the commit index of the cluster at the moment when the ticket was taken:
-//   by a read-index round that began after that moment, or by a lease in the shared cell. Consensus publishes a lease
-//   only for a single voter, or with read-consistency lease.
+//   by a round that began after that moment, or by a lease in the shared cell. Consensus publishes a lease only for a
+//   single voter, or with read-consistency lease.
 // - A ticket is served exactly once, when applied ≥ its index, or failed.
+// - No read waits for an entry, and so for a disk, for longer than RIDE_MS_MAX, unless it must see that entry.
 import type { LogClock } from '../base/log-clock.ts';
-import type { Clock } from '../base/interfaces/clock.ts';
+import type { Clock, Timer } from '../base/interfaces/clock.ts';
 import type { LeaseCellReader } from '../base/interfaces/lease-cell.ts';
-import type { EngineLink } from '../base/interfaces/link.ts';
+import type { CommittedEntry, EngineLink } from '../base/interfaces/link.ts';
 import type { ReadConsistency } from '../commands/api.ts';
 import type { EngineOptions } from './engine-options.ts';
 
 /** Right of a read to be served once `index` is applied. `index` is −1 while a round is under way. */
 export interface ReadTicket {
+  /** Place in the order in which this node's tickets were taken, from 1. */
+  readonly number: number;
   index: number;
   /** Log time at which the read judges expiry; the machine's own time if that is later. */
   timeMs: number;
@@ -27,21 +33,28 @@ export interface ReadsState {
   readonly timeMs: number;
 }
 
-const READ_RETRY_MS = 20;
-
-export function makeReads(
-  { machine, cell, link, clock, leaderWaitMs }: EngineOptions,
-  logClock: LogClock,
-): Reads {
-  return new Reads({
-    cell,
-    link,
-    clock,
-    logClock,
-    state: machine,
-    timeoutMs: leaderWaitMs,
-  });
+/** Writes that this node has taken and not proposed yet. */
+export interface OpenWrites {
+  /** Returns true if there are some, and this node leads. */
+  exist(): boolean;
+  /** Proposes them, unless they must wait. */
+  flush(): void;
 }
+
+interface Round {
+  /** Id of the request to consensus, or of the proposal on which the round rides. */
+  readonly id: number;
+  /** Number of the newest ticket when the round began. It confirms no later one. */
+  readonly lastTicket: number;
+  readonly startedMs: number;
+  readonly startedWallMs: number;
+}
+
+const READ_RETRY_MS = 20;
+/** Longest commit after which rounds still ride on entries. With slower disks or links, a request is answered sooner. */
+export const QUICK_COMMIT_MS = 3;
+/** Time after which the tickets of a ride get a request after all. */
+export const RIDE_MS_MAX = 10;
 
 export class Reads {
   readonly #cell: LeaseCellReader;
@@ -49,37 +62,39 @@ export class Reads {
   readonly #clock: Clock;
   readonly #logClock: LogClock;
   readonly #state: ReadsState;
+  readonly #writes: OpenWrites;
   readonly #timeoutMs: number;
   /** Tickets whose index is known and not yet applied. */
   #waiting: ReadTicket[] = [];
-  /** Tickets that the round under way answers. */
-  #inRound: ReadTicket[] = [];
-  #nextRound: ReadTicket[] = [];
-  #round = 0;
+  /** Tickets without an index, by ascending number. */
+  #unconfirmed: ReadTicket[] = [];
+  #lastTicket = 0;
+  /** Rounds under way, at most one of each kind. */
+  #request: Round | undefined;
+  #ride: Round | undefined;
+  #rideTimer: Timer | undefined;
+  /** True if a ticket needs a request: it is in no round, and waits for no entry that is about to leave. */
+  #wantsRequest = false;
+  #nextRequest = 1;
   #retryScheduled = false;
-  /** Index that the last finished round proved: its state was current at `confirmedAtMs` (monotonic) or later. */
+  /** True if the last entry of this node was committed within QUICK_COMMIT_MS, and no ride was given up since. */
+  #commitsQuickly = false;
+  /** Newest finished round, and the index that it proved: that state was current when the round began, or later. */
+  #confirmed: Round | undefined;
   #confirmedIndex = -1;
-  #confirmedAtMs = -Infinity;
-  #roundStartedMs = 0;
   /** Applied index at the last call of `expire`. */
   #appliedBefore = 0;
   /** Log time for the read that `admit` just allowed. */
   timeMs = 0;
 
-  constructor(options: {
-    cell: LeaseCellReader;
-    link: EngineLink;
-    clock: Clock;
-    logClock: LogClock;
-    state: ReadsState;
-    timeoutMs: number;
-  }) {
-    this.#cell = options.cell;
-    this.#link = options.link;
-    this.#clock = options.clock;
-    this.#logClock = options.logClock;
-    this.#state = options.state;
-    this.#timeoutMs = options.timeoutMs;
+  constructor({ machine, cell, link, clock, leaderWaitMs }: EngineOptions, logClock: LogClock, writes: OpenWrites) {
+    this.#cell = cell;
+    this.#link = link;
+    this.#clock = clock;
+    this.#logClock = logClock;
+    this.#state = machine;
+    this.#writes = writes;
+    this.#timeoutMs = leaderWaitMs;
   }
 
   /** Returns true if a read at this level may be served from the present state; sets `timeMs`. Allocates nothing. */
@@ -104,21 +119,28 @@ export class Reads {
         this.timeMs = state.timeMs;
         return true;
       case 'bounded':
-        if (
-          this.#clock.monotonicMs() - this.#confirmedAtMs > level.stalenessMs ||
-          state.appliedIndex < this.#confirmedIndex
-        ) {
+        if (this.#confirmedAgeMs > level.stalenessMs || state.appliedIndex < this.#confirmedIndex)
           return this.admit({ kind: 'linearizable' });
-        }
         this.timeMs = state.timeMs;
         return true;
     }
   }
 
-  /** Takes a ticket for a read that can't be served now. `ready` is called later, never from inside this call. */
-  take(level: ReadConsistency, ready: (error: string | undefined) => void): ReadTicket {
+  /** Time since the newest finished round began. Both clocks count: a suspended machine stops the monotonic one. */
+  get #confirmedAgeMs(): number {
+    const round = this.#confirmed;
+    if (round === undefined) return Infinity;
+    return Math.max(this.#clock.monotonicMs() - round.startedMs, this.#clock.wallMs() - round.startedWallMs);
+  }
+
+  /**
+   * Takes a ticket for a read that can't be served now. `ready` is called later, never from inside this call.
+   * `followsWrite`: the read waits anyway for a write that was just taken, so its round may wait for that entry.
+   */
+  take(level: ReadConsistency, ready: (error: string | undefined) => void, followsWrite = false): ReadTicket {
     const now = this.#clock.monotonicMs();
-    const ticket: ReadTicket = { index: -1, timeMs: 0, deadlineMs: now + this.#timeoutMs, ready };
+    const number = ++this.#lastTicket;
+    const ticket: ReadTicket = { number, index: -1, timeMs: 0, deadlineMs: now + this.#timeoutMs, ready };
     if (level.kind === 'causal') {
       ticket.index = level.index;
     } else if (level.kind === 'eventual') {
@@ -134,8 +156,8 @@ export class Reads {
     if (ticket.index >= 0) {
       this.#waiting.push(ticket);
     } else {
-      // The other connections that are read in this turn would miss a round that began now, and wait for a second one.
-      if (this.#nextRound.push(ticket) === 1 && this.#round === 0) this.#clock.endOfTurn(this.#startRound);
+      this.#unconfirmed.push(ticket);
+      if (!(followsWrite && this.#commitsQuickly && this.#writes.exist())) this.#requestSoon();
     }
     return ticket;
   }
@@ -145,41 +167,99 @@ export class Reads {
     return ticket.index >= 0 && this.#state.bootstrapped && this.#state.appliedIndex >= ticket.index;
   }
 
-  readonly #startRound = (): void => {
-    if (this.#round !== 0 || this.#nextRound.length === 0 || this.#retryScheduled) return;
-    this.#inRound = this.#nextRound;
-    this.#nextRound = [];
-    this.#round = this.#nextId++;
-    this.#roundStartedMs = this.#clock.monotonicMs();
-    this.#link.send({ type: 'read-index', id: this.#round });
+  get #areAllInRounds(): boolean {
+    const newest = this.#unconfirmed.at(-1)?.number ?? 0;
+    return newest <= (this.#request?.lastTicket ?? 0) || newest <= (this.#ride?.lastTicket ?? 0);
+  }
+
+  /** Lets no ticket wait any longer for an entry that has not left yet. */
+  hurry(): void {
+    if (!this.#areAllInRounds) this.#requestSoon();
+  }
+
+  /** Waits for the end of the turn: the other connections that are read in it would miss a round that began now. */
+  #requestSoon(): void {
+    if (!this.#wantsRequest && this.#request === undefined) this.#clock.endOfTurn(this.#turnEnded);
+    this.#wantsRequest = true;
+  }
+
+  readonly #turnEnded = (): void => {
+    if (this.#commitsQuickly && this.#writes.exist()) this.#writes.flush();
+    this.#requestIfWanted();
   };
 
-  #nextId = 1;
+  #requestIfWanted(): void {
+    if (!this.#wantsRequest || this.#request !== undefined || this.#retryScheduled) return;
+    this.#wantsRequest = false;
+    if (this.#unconfirmed.length === 0) return;
+    this.#request = this.#beginRound(this.#nextRequest++);
+    this.#link.send({ type: 'read-index', id: this.#request.id });
+  }
 
-  onReadState(id: number, index: number, timeMs: number): void {
-    if (id !== this.#round) return;
-    this.#round = 0;
-    this.#confirmedIndex = index;
-    this.#confirmedAtMs = this.#roundStartedMs;
-    for (const ticket of this.#inRound) {
-      ticket.index = index;
-      ticket.timeMs = timeMs;
-      this.#waiting.push(ticket);
+  #beginRound(id: number): Round {
+    const clock = this.#clock;
+    return { id, lastTicket: this.#lastTicket, startedMs: clock.monotonicMs(), startedWallMs: clock.wallMs() };
+  }
+
+  /** Lets the tickets that are in no round yet ride on this proposal. Call it before the proposal leaves. */
+  onProposal(id: number): void {
+    if (this.#areAllInRounds) return;
+    if (!this.#commitsQuickly || this.#ride !== undefined) return this.#requestSoon();
+    this.#wantsRequest = false;
+    this.#ride = this.#beginRound(id);
+    this.#rideTimer = this.#clock.after(RIDE_MS_MAX, this.#giveUpRide);
+  }
+
+  readonly #giveUpRide = (): void => {
+    this.#ride = undefined;
+    this.#commitsQuickly = false;
+    this.hurry();
+  };
+
+  /** Serves the tickets that waited for this entry, which is applied now. */
+  onEntry({ index, proposal, takenMs, committedMs }: CommittedEntry): void {
+    if (proposal !== 0) this.#commitsQuickly = committedMs - takenMs <= QUICK_COMMIT_MS;
+    const ride = this.#ride;
+    if (ride?.id === proposal) {
+      this.#ride = undefined;
+      this.#rideTimer?.cancel();
+      this.#confirm(ride, index, this.#logClock.nowMs());
     }
-    this.#inRound = [];
-    this.#startRound();
     this.onApplied();
   }
 
+  onReadState(id: number, index: number, timeMs: number): void {
+    const request = this.#request;
+    if (request?.id !== id) return;
+    this.#request = undefined;
+    this.#confirm(request, index, timeMs);
+    this.#requestIfWanted();
+    this.onApplied();
+  }
+
+  #confirm(round: Round, index: number, timeMs: number): void {
+    if (round.lastTicket > (this.#confirmed?.lastTicket ?? 0)) {
+      this.#confirmed = round;
+      this.#confirmedIndex = index;
+    }
+    let count = 0;
+    for (const ticket of this.#unconfirmed) {
+      if (ticket.number > round.lastTicket) break;
+      ticket.index = index;
+      ticket.timeMs = timeMs;
+      this.#waiting.push(ticket);
+      count++;
+    }
+    this.#unconfirmed.splice(0, count);
+  }
+
   onReadFailed(id: number): void {
-    if (id !== this.#round) return;
-    this.#round = 0;
-    this.#nextRound = [...this.#inRound, ...this.#nextRound];
-    this.#inRound = [];
-    this.#retryScheduled = true;
+    if (this.#request?.id !== id) return;
+    this.#request = undefined;
+    this.#wantsRequest = this.#retryScheduled = true;
     this.#clock.after(READ_RETRY_MS, () => {
       this.#retryScheduled = false;
-      this.#startRound();
+      this.#requestIfWanted();
     });
   }
 
@@ -207,13 +287,15 @@ export class Reads {
    */
   expire(isBehind: boolean, error: string): void {
     const now = this.#clock.monotonicMs();
-    if (!isBehind && this.#round !== 0 && now - this.#roundStartedMs > this.#timeoutMs / 4)
-      this.onReadFailed(this.#round);
+    const request = this.#request;
+    if (!isBehind && request !== undefined && now - request.startedMs > this.#timeoutMs / 4)
+      this.onReadFailed(request.id);
+    // The writes for whose entry a ticket waits may have been refused.
+    this.hurry();
     const { appliedIndex } = this.#state;
     if (isBehind || appliedIndex === this.#appliedBefore) this.#waiting = this.#failLate(this.#waiting, now, error);
     this.#appliedBefore = appliedIndex;
-    this.#inRound = this.#failLate(this.#inRound, now, error);
-    this.#nextRound = this.#failLate(this.#nextRound, now, error);
+    this.#unconfirmed = this.#failLate(this.#unconfirmed, now, error);
   }
 
   #failLate(tickets: ReadTicket[], now: number, error: string): ReadTicket[] {

@@ -76,10 +76,12 @@ test('bounded and eventual: fresh within their bound, also on a node that was fr
 
 test('with the majority lost: linearizable and bounded reads and writes are refused, eventual ones go on; then all is well again', async () => {
   const cluster = shared();
-  const [leftOver, ...lost] = cluster.nodes;
-  if (leftOver === undefined) throw new Error('three nodes');
+  const leftOver = await cluster.leader();
+  const lost = cluster.nodes.filter((node) => node !== leftOver);
   await leftOver.ask('SET', 'k', 'v');
   await Promise.all(lost.map((node) => node.kill9()));
+  // The leader has only just heard from the others, but cannot know how much time has passed since.
+  expect(await leftOver.withClient((first) => first.send('GET', 'k'))).toBeInstanceOf(ErrorReply);
   const client = await leftOver.connect();
   // Each try has its own connection, since the node closes those on which it has refused a command.
   const refusal = (args: readonly string[], level: readonly string[] = ['linearizable']): Promise<string> =>

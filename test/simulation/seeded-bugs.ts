@@ -324,6 +324,18 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     rules: STALE,
   },
   {
+    name: 'a round confirms reads that came after it began',
+    edits: [E('src/engine/reads.ts', 'if (ticket.number > round.lastTicket) break;', '')],
+    options: { ...STALE_READS, timing: { readConsistency: 'quorum' } },
+    rules: STALE,
+  },
+  {
+    name: 'the leader confirms reads without a round',
+    edits: [E('src/log/raft/reads.ts', 'isConfirmedByAsker(core, leadership, from)) {', 'true) {')],
+    options: { ...STALE_READS, timing: { readConsistency: 'quorum', electionTicks: 12 } },
+    rules: STALE,
+  },
+  {
     name: 'a lease is kept while leadership is handed over',
     edits: [E('src/log/raft/reads.ts', 'leadership.timeoutNowSent || ', '')],
     options: {

@@ -28,7 +28,12 @@ export class ReadRequests {
   #timedRound = 0;
 
   /** Creates the requests. `logTimeMs` returns the time for judging expiry if this node leads. */
-  constructor(raft: RaftNode, { link, clock }: ConsensusOptions, guard: (input: () => void) => void, logTimeMs: () => number) {
+  constructor(
+    raft: RaftNode,
+    { link, clock }: ConsensusOptions,
+    guard: (input: () => void) => void,
+    logTimeMs: () => number,
+  ) {
     this.#clock = clock;
     this.#guard = guard;
     this.#raft = raft;

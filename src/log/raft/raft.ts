@@ -28,7 +28,15 @@ import { RaftCore } from './core.ts';
 import { campaign, comesLast, handleVoteRequest, handleVoteResponse, tickElection } from './election.ts';
 import { acceptLeader, handleAppend, handleHeartbeat, handleTimeoutNow } from './follower.ts';
 import { messageError } from './message.ts';
-import { committedInTerm, followerRead, handleReadIndexResponse, leaderRead, leaseUntilMs, startRound, trustsLease } from './reads.ts';
+import {
+  committedInTerm,
+  followerRead,
+  handleReadIndexResponse,
+  leaderRead,
+  leaseUntilMs,
+  startRound,
+  trustsLease,
+} from './reads.ts';
 import {
   appendEntry,
   broadcastAppend,

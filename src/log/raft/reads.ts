@@ -62,7 +62,8 @@ function confirmReads(core: RaftCore, leadership: Leadership): void {
   if (round <= leadership.confirmedRound) return;
   leadership.confirmedRound = round;
   if (round >= leadership.narrowRound) leadership.narrowRound = 0;
-  for (const [id, progress] of leadership.progress) progress.isPrompt = progress.ackedRound >= round && core.isVoter(id);
+  for (const [id, progress] of leadership.progress)
+    progress.isPrompt = progress.ackedRound >= round && core.isVoter(id);
   for (const read of leadership.reads.confirmed(round)) answerRead(core, read.from, read.context, read.index);
   if (leadership.reads.hasQueued && !leadership.reads.roundUnderWay) startRoundForReads(core, leadership);
 }

@@ -13,11 +13,16 @@ import { NOT_ADMITTED, type Ticket, type WaitingReads } from './waiting-reads.ts
 
 type Host = Pick<ServerHost, 'local' | 'tracking'>;
 
+/** Size of the longest read whose bytes and arguments a connection keeps until its next one. */
+const KEPT_BYTES_MAX = 1024;
+
 export class ReadRunner {
   readonly #session: SessionView;
   readonly #server: Host;
   readonly #reads: WaitingReads;
   readonly #transactions: TransactionRunner;
+  /** Arguments of the waiting read that runs. New ones would cost each read two buffers outside the heap. */
+  #args: Args | undefined;
 
   constructor(session: SessionView, server: Host, reads: WaitingReads, transactions: TransactionRunner) {
     this.#session = session;
@@ -49,10 +54,11 @@ export class ReadRunner {
   #runLater(spec: CommandSpec, bytes: Uint8Array, silent: boolean, waiting: Ticket | number): void {
     const session = this.#session;
     const { db } = session;
-    const args = new Args();
-    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
-    this.#reads.run(waiting, silent, (reply, timeMs) =>
-      this.#server.local.runRead(session, spec, args, reply, timeMs, db),
-    );
+    this.#reads.run(waiting, silent, (reply, timeMs) => {
+      const args = this.#args ?? new Args();
+      assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
+      this.#args = bytes.length <= KEPT_BYTES_MAX ? args : undefined;
+      return this.#server.local.runRead(session, spec, args, reply, timeMs, db);
+    });
   }
 }

@@ -430,7 +430,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   #stallsWrite(): boolean {
     const { engine, sessions } = this.#server;
-    return this.#reads.unresolved || sessions.stalledWriters.stalls(engine, this.id, this.order.pendingWrites);
+    return this.#reads.stallsWrite() || sessions.stalledWriters.stalls(engine, this.id, this.order.pendingWrites);
   }
 
   /** Returns whether the client wants no reply to this command. Ends a mode that holds for one command. */

@@ -1,5 +1,5 @@
 // Queues the reads of one connection that can't run at once: they wait for a ticket, for earlier writes, or for the
-// deletion of expired keys. While the log index of one is unknown (`unresolved`), the connection sends no write, so no
+// deletion of expired keys. While the log index of one is unknown, the connection sends no write, so no
 // later write is applied before an earlier read.
 //
 // A ticket serves all reads of its level among the bytes that had arrived when it was taken: it is newer than every
@@ -52,6 +52,8 @@ export class WaitingReads {
   #unresolved = 0;
   /** Time by which the reads of this run over the input are judged. */
   #admittedMs = NOT_ADMITTED;
+  /** Writes that the connection had sent when this run began. */
+  #writesBefore = 0;
   /** Newest ticket, while later reads may share it. */
   #shared: Ticket | undefined;
   /** Reads of this connection so far, queued or not, and those of them that are answered. */
@@ -63,12 +65,16 @@ export class WaitingReads {
     this.#order = order;
   }
 
-  get unresolved(): boolean {
-    return this.#unresolved > 0;
+  /** Returns whether a write must wait. The ticket is then hurried, so that the write may still join the open batch. */
+  stallsWrite(): boolean {
+    if (this.#unresolved === 0) return false;
+    this.#host.engine.reads.hurry();
+    return true;
   }
 
   /** Requires a new admission: a new run over the input begins, or a command may have changed what reads may see. */
   requireAdmission(): void {
+    this.#writesBefore = this.#order.sent;
     this.#admittedMs = NOT_ADMITTED;
   }
 
@@ -135,12 +141,13 @@ export class WaitingReads {
       inputBytes,
       error: undefined as string | undefined,
     };
-    state.ticket = reads.take(level, (error) => {
+    const ready = (error: string | undefined): void => {
       if (unresolved) this.#unresolved--;
       state.error = error && this.#host.explain(error);
       this.#order.advance();
       this.#host.progressed();
-    });
+    };
+    state.ticket = reads.take(level, ready, this.#order.sent > this.#writesBefore);
     // The client chooses a causal read's index: it may be beyond the log.
     const unresolved = state.ticket.index < 0 || (level.kind === 'causal' && !reads.mayServe(state.ticket));
     if (unresolved) this.#unresolved++;

@@ -5,7 +5,7 @@ import { incarnationFrom } from '../../../src/base/incarnation.ts';
 import { NodeState } from '../../../src/log/consensus/node-state.ts';
 import { encodeMember } from '../../../src/log/consensus/peer-message.ts';
 import { MessageType } from '../../../src/log/raft/types.ts';
-import { entry, type Follower } from './one-consensus.ts';
+import { entry, Follower } from './one-consensus.ts';
 import {
   acknowledge,
   delivered,
