@@ -5,7 +5,7 @@ import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ensureCompiler } from '../scripts/tools.mjs';
-import { installedOf, RELIABLE_PEER, stopRewrites, WAITED_PEER, withBase } from './lib/peers.mjs';
+import { installedOf, PLAIN_POPS_PEER, stopRewrites, WAITED_PEER, withBase } from './lib/peers.mjs';
 import { Client } from './lib/resp.mjs';
 import { alternate, record } from './lib/results.mjs';
 import { atFixedRate } from './workloads/bullmq.mjs';
@@ -105,7 +105,7 @@ export async function benchWorkloads(options, peers) {
   const workloads = workloadsOf(Math.ceil(MEMBERS * scale)).filter(({ name }) => name.includes(options.case));
   const environment = diskEnvironment(options, peers);
   const isReliable = options['reliable-pops'] === true;
-  const names = [...namesOf(options), ...(isReliable ? [RELIABLE_PEER] : [])];
+  const names = [...namesOf(options), ...(isReliable ? [PLAIN_POPS_PEER] : [])];
   /** @type {Peer[]} */
   const running = [];
   /** @type {{ workload: Workload, samplesOf: (peer: string, place?: Place) => Sample[] }[]} */
@@ -148,7 +148,7 @@ export async function benchWorkloads(options, peers) {
     syncUs: options['sync-us'],
     ...compare('leader', OURS, BASE, 'leader'),
     ...Object.fromEntries(clients.map((place) => [place, compare(place, OURS, BASE, place)])),
-    ...(isReliable && { reliableRows: compare('reliable-pops; base: without', RELIABLE_PEER, OURS, 'leader').rows }),
+    ...(isReliable && { reliableRows: compare('reliable-pops; base: none', OURS, PLAIN_POPS_PEER, 'leader').rows }),
   });
 }
 

@@ -19,7 +19,7 @@
 // --sick makes one node of a single cluster sick, and checks the service meanwhile.
 // --priorities gives the members of a single cluster priorities, and checks each return of the leadership.
 // --order adds long pipelines on followers, and checks of the rules of order, to every run of a single cluster.
-// --pops adds workers of job queues, some of which `reliable-pops` names, to a single cluster.
+// --pops adds workers of job queues, some of which `reliable-pops` covers, to a single cluster.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.

@@ -106,7 +106,7 @@ export function parseOptions(words) {
     from: SOURCES[0],
     /** Places of clients that workloads measures beside the leader. With `follower`, publish sends through one. */
     clients: [],
-    /** Whether the bench workloads also measures a cluster with `reliable-pops`. */
+    /** Whether the bench workloads also measures a cluster with `reliable-pops none`. */
     'reliable-pops': false,
     /** Filter for the benches workloads, memory, free, long, types and sick: only cases whose names contain this run. */
     case: '',

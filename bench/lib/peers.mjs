@@ -157,11 +157,11 @@ const KINDS = {
       holdfast(1, ...showCertificate(dir, port + TLS_PORT_OFFSET))(port, path.join(dir, 'data'), dist, extra),
   },
   'holdfast-3': { title: 'Holdfast, three nodes (leader)', offset: 20, nodes: 3, command: holdfast(3) },
-  'holdfast-3-reliable': {
-    title: 'Holdfast, three nodes (leader), `reliable-pops queue:*`',
+  'holdfast-3-plain-pops': {
+    title: 'Holdfast, three nodes (leader), `reliable-pops none`',
     offset: 36,
     nodes: 3,
-    command: holdfast(3, '--reliable-pops', 'queue:*'),
+    command: holdfast(3, '--reliable-pops', 'none'),
   },
   'holdfast-3-lease': {
     title: 'Holdfast, three nodes (leader), `read-consistency lease`',
@@ -198,8 +198,8 @@ export const IO_THREAD_PEERS = ['holdfast-1-io-2', 'holdfast-1-io-4'];
 export const ENCRYPTED_PEER = 'holdfast-1-encrypted';
 /** For the bench of what the HTTP port costs. */
 export const UNWATCHED_PEER = 'holdfast-1-unwatched';
-/** For the bench of workloads: keeps the pops of Sidekiq's queues. */
-export const RELIABLE_PEER = 'holdfast-3-reliable';
+/** For the bench of workloads: keeps no pops. */
+export const PLAIN_POPS_PEER = 'holdfast-3-plain-pops';
 /** For the bench of latency: its leader reads without a round trip. */
 export const LEASE_PEER = 'holdfast-3-lease';
 /** For the bench of a witness. */

@@ -30,6 +30,9 @@ export const IDMP_DEFAULT = 100;
 
 /** Longest value of `reliable-pops`, with its spaces. Each pop may be matched against all of it. */
 export const RELIABLE_POPS_BYTES_MAX = 4096;
+/** Keywords of `reliable-pops`: the pops of the known queue libraries, and no pops. Only the first takes patterns beside it. */
+export const POPS_AUTO = 'auto';
+export const POPS_NONE = 'none';
 
 /** Value of a joint setting that the cluster has not decided. */
 export const UNDECIDED = -1;
@@ -81,7 +84,10 @@ export class ReplicatedSettings {
   'search-approximate' = 0;
   /** Index in ADMIN_SCOPES. Apply does not read it, but all nodes must give a command the same reach. */
   'admin-scope' = 0;
-  /** Glob patterns of the keys whose popped elements are kept, joined by single spaces; a character is a byte. '': off. */
+  /**
+   * Keywords and glob patterns that say which pops are kept, joined by single spaces; a character is a byte. POPS_AUTO
+   * alone is stored as '', so that clusters, backups and shards that never had a value get it with their upgrade.
+   */
   'reliable-pops' = '';
   /** Seconds of history that snapshotters keep; 0: all of it. Apply reads neither this nor the other joint settings. */
   'snapshot-retention' = UNDECIDED;

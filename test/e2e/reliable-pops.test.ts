@@ -31,7 +31,7 @@ const shared = sharedCluster({
 
 async function fill(node: TestNode, key: string, count: number): Promise<string[]> {
   const jobs = Array.from({ length: count }, (_, i) => `job${i}`);
-  await node.ask('CONFIG', 'SET', 'reliable-pops', 'queue:*');
+  await node.ask('CONFIG', 'SET', 'reliable-pops', 'auto queue:*');
   for (let at = 0; at < count; at += 5000) await node.ask('RPUSH', key, ...jobs.slice(at, at + 5000));
   return jobs;
 }

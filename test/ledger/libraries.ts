@@ -24,8 +24,6 @@ export interface Library {
   /** The keys in which jobs of the backlog may be. All begin in the first. */
   readonly backlogKeys: readonly [string, ...string[]];
   readonly pops?: Pops;
-  /** The value of `reliable-pops` that docs/clients.md gives, if the library pops its jobs. */
-  readonly reliablePops?: readonly string[];
 }
 
 const QUEUES = ['high', 'default', 'low'];
@@ -71,7 +69,6 @@ const SIDEKIQ: Library = {
   places: [...waiting('', ['schedule', 'retry']), ...waiting('queue:', QUEUES), parked('dead')],
   backlogKeys: ['schedule'],
   pops: { perWorker: 11, lostWhen: ['killed'] },
-  reliablePops: ['queue:*', 'schedule', 'retry'],
 };
 
 /**
@@ -87,7 +84,6 @@ const CELERY: Library = {
   places: [...waiting('celery', ['', '\x06\x163', '\x06\x166']), parked('unacked')],
   backlogKeys: ['backlog'],
   pops: { perWorker: 1, lostWhen: ['killed', 'stopped'] },
-  reliablePops: ['celery*'],
 };
 
 /** RQ's scheduler renews its lock to 61 s every second. It ends at any error, and is replaced within 10 minutes. */
@@ -112,7 +108,6 @@ const RQ: Library = {
   record: { prefix: 'rq:job:', field: 'description' },
   backlogKeys: ['rq:scheduled:default'],
   pops: { perWorker: 1, lostWhen: ['killed'] },
-  reliablePops: ['rq:queue:*'],
 };
 
 /** RQ's other worker runs jobs in its own process. The default one forks and connects for each job. */

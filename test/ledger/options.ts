@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { LIBRARIES, type Library } from './libraries.ts';
 import { BACKLOG_MAX } from './stored.ts';
 
-const SIDE_NAMES = ['holdfast', 'closing', 'reliable', 'redis'] as const;
+const SIDE_NAMES = ['holdfast', 'closing', 'redis'] as const;
 const FAULT_NAMES = ['none', 'rolling-restart', 'killed-leader', 'no-majority', 'lost-nodes'] as const;
 
 export type SideName = (typeof SIDE_NAMES)[number];
@@ -44,8 +44,7 @@ export const USAGE = `npm run ledger -- [OPTION]...
 Runs job queues on three nodes of Holdfast and on redis-server, and checks that no job is lost.
 
   --libraries LIST  default: ${OPTIONS.libraries.default}; there is also rq, which forks for each job
-  --sides LIST      default: ${OPTIONS.sides.default}; there are also closing: Holdfast with close-when-unavailable,
-                    and reliable: Holdfast with reliable-pops, for sidekiq, celery, rq and rq-simple
+  --sides LIST      default: ${OPTIONS.sides.default}; there is also closing: Holdfast with close-when-unavailable
   --faults LIST     default: ${OPTIONS.faults.default}; there are also no-majority, which lasts 30 s,
                     and lost-nodes: ten times, a node of Holdfast loses its directory and is replaced
   --jobs N          jobs to work off; default: ${OPTIONS.jobs.default}
@@ -76,9 +75,6 @@ export function parseOptions(args: readonly string[]): Options {
   const libraries = LIBRARIES.filter(({ name }) => names.includes(name));
   const sides = listOf('sides', values.sides, SIDE_NAMES);
   const faults = listOf('faults', values.faults, FAULT_NAMES);
-  const withoutPops = libraries.find(({ reliablePops }) => reliablePops === undefined);
-  if (sides.includes('reliable') && withoutPops !== undefined)
-    throw new Error(`the side reliable is for libraries that pop their jobs, and ${withoutPops.name} does not`);
   if (faults.includes('lost-nodes') && sides.includes('redis'))
     throw new Error('the fault lost-nodes needs --sides without redis, whose only directory has all the data');
   return {

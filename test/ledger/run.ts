@@ -75,7 +75,8 @@ class Run {
     const stored = await this.#withClient((client) => storedJobs(client, library));
     const backlogMissing = await this.#withClient((client) => backlog.countMissing(client));
     this.#ledger.read();
-    const rules = { workers: sizes.workers, pops: library.pops, hasReliablePops: side === 'reliable' };
+    const hasReliablePops = side !== 'redis' && library.pops !== undefined;
+    const rules = { workers: sizes.workers, pops: library.pops, hasReliablePops };
     return { jobs: this.#jobs, entries, stored, backlogMissing, ...rules };
   }
 
@@ -183,7 +184,7 @@ function describeJobs({ entries, stored }: Evidence, { fates }: Verdict): string
 export async function runPlan(plan: Plan, dir: string): Promise<Verdict> {
   fs.mkdirSync(dir);
   const ledger = new Ledger(path.join(dir, 'ledger.txt'));
-  const side = await makeSide(plan.side, dir, plan.library);
+  const side = await makeSide(plan.side, dir);
   const evidence = await new Run(plan, side, ledger).gather().finally(() => side.end());
   const verdict = judge(evidence);
   fs.writeFileSync(path.join(dir, 'jobs.txt'), describeJobs(evidence, verdict));

@@ -8,7 +8,6 @@ import { Cluster } from '../e2e/lib/cluster.ts';
 import { freePort } from '../e2e/lib/ports.ts';
 import { RespClient } from '../e2e/lib/resp.ts';
 import { until } from '../e2e/lib/until.ts';
-import type { Library } from './libraries.ts';
 import type { SideName } from './options.ts';
 import { Program } from './program.ts';
 
@@ -132,11 +131,8 @@ async function redisSide(dir: string): Promise<Side> {
 }
 
 /** Returns the servers of a side, which are not started yet. */
-export function makeSide(name: SideName, dir: string, library: Library): Promise<Side> {
+export function makeSide(name: SideName, dir: string): Promise<Side> {
   fs.mkdirSync(dataDirOf(dir));
   if (name === 'redis') return redisSide(dir);
-  if (name === 'closing') return holdfastSide(dir, ['--close-when-unavailable', 'yes']);
-  if (name === 'holdfast') return holdfastSide(dir, []);
-  if (library.reliablePops === undefined) throw new Error(`${library.name} does not pop its jobs`);
-  return holdfastSide(dir, ['--reliable-pops', ...library.reliablePops]);
+  return holdfastSide(dir, name === 'closing' ? ['--close-when-unavailable', 'yes'] : []);
 }

@@ -10,8 +10,8 @@
 // round of the fault, and only because its connection broke, since it then exits on Redis too. An error reply is no
 // excuse.
 //
-// With `reliable-pops` there is only one excuse: a worker had received the job, and has not stored it again. Receipts
-// and stores are counted, since the next worker can note its receipt before the last one has noted its store.
+// On Holdfast, a library that pops has only one excuse: a worker had received the job, and has not stored it again.
+// Receipts and stores are counted, since the next worker can note its receipt before the last one has noted its store.
 //
 // The backlog must be whole in both cases.
 import type { Entry, Event } from './entries.ts';

@@ -31,7 +31,7 @@ import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Order } from './order/order.ts';
 import { Origin } from './origin.ts';
 import { OddMember, withOddMember } from './odd-member.ts';
-import { Pops, type PopsMode, withPops, withReliablePops } from './pops/pops.ts';
+import { Pops, type PopsMode, withoutEviction, withPops } from './pops/pops.ts';
 import { Priorities, type PriorityProfile } from './priorities.ts';
 import { Scheduler } from './scheduler.ts';
 import { scheduleSickNode, type SickChoice, withSickNode } from './sick-node.ts';
@@ -170,7 +170,7 @@ export interface RunOptions extends Sizes {
    * with seeded bugs, a script, named faults, an odd member or several clusters.
    */
   readonly order?: boolean;
-  /** If set, workers pop jobs, from some queues under `reliable-pops`. With true the seed chooses the troubles. */
+  /** If set, workers pop jobs, from some queues that `reliable-pops` covers. With true the seed chooses the troubles. */
   readonly pops?: true | PopsMode;
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: WitnessProfile | false;
@@ -660,7 +660,7 @@ export class Simulator {
 
 function settingsOf({ bugs, pops, seed, settings }: RunOptions): Settings {
   const chosen = settings ?? (bugs === undefined ? anySettings(new Prng(seed, 7)) : DEFAULT_SETTINGS);
-  return pops === undefined ? chosen : withReliablePops(chosen);
+  return pops === undefined ? chosen : withoutEviction(chosen);
 }
 
 /**

@@ -1,12 +1,12 @@
-// Lets the handlers of pops hand their elements to the machine, which keeps them if `reliable-pops` names the key.
+// Lets the handlers of pops hand their elements to the machine, which keeps them if `reliable-pops` covers the pop.
 import { assert } from '../../base/assert.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { CommandContext } from '../context.ts';
 import type { ElementPacker, PutBackCommand } from './elements.ts';
 import type { KeptPop } from './saved.ts';
 
-export const isKept = ({ keptPops, mayWait }: CommandContext, key: Handle): boolean =>
-  mayWait && keptPops?.wants(key) === true;
+export const isKept = ({ args, keptPops, mayWait }: CommandContext, key: Handle): boolean =>
+  mayWait && keptPops?.wants(args, key) === true;
 
 /** Returns the receiver of the elements that are about to be popped; undefined if they are not kept. */
 export function beginKeeping(context: CommandContext, key: Handle): ElementPacker | undefined {

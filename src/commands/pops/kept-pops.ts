@@ -2,21 +2,24 @@
 // the kind `pops` confirm or return them (src/engine/machine/pop-records.ts), and src/server/pops writes those.
 //
 // What must hold:
-// - A client's pop of a matching key is kept in the record that applies it, unless it runs in a script, a transaction or
-//   with an id. So is a script that amounts to a pop (script-pop.ts). It then ends exactly once: confirmed, returned, or
-//   dropped together with its database.
+// - A client's pop that the setting covers (coverage.ts) is kept in the record that applies it, unless it runs in a
+//   script, a transaction or with an id. So is a script that amounts to a pop (script-pop.ts). It then ends exactly
+//   once: confirmed, returned, or dropped together with its database.
 // - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
 import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32.ts';
 import { ITEM_BYTES } from '../../base/held-bytes.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { SlotSet } from '../../base/slot-set.ts';
+import type { Old } from '../../old/old.ts';
+import { Args } from '../../resp/args.ts';
+import { parseRequestInto } from '../../resp/multibulk.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { keySlot } from '../cluster/slots.ts';
-import { globMatch } from '../common/glob.ts';
 import type { MachinePart, PartSource, SavedParts } from '../machine-part.ts';
+import { Coverage } from './coverage.ts';
 import { ElementPacker, type PutBackCommand } from './elements.ts';
 import { elementsOf, type Hold, type KeptPop, type PopId, idTextOf, loadPops, savePops } from './saved.ts';
 
@@ -42,16 +45,22 @@ export function hasKeysIn({ keptPops, keyspace }: KeysAndPops, db: number): bool
   return false;
 }
 
+/** Machine state that decides which pops are kept. */
+interface PopSettings {
+  readonly settings: Pick<ReplicatedSettings, 'reliable-pops'>;
+  readonly old: Old;
+}
+
 export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
-  readonly #settings: Pick<ReplicatedSettings, 'reliable-pops'>;
+  readonly #machine: PopSettings;
   /** Pops by `idTextOf`, in the order of their apply. */
   readonly #all = new Map<string, KeptPop>();
-  #patterns = { text: '', all: [] as readonly Uint8Array[] };
+  #coverage: Coverage | undefined;
   #keyspace: Keyspace | undefined;
   readonly #packer = new ElementPacker();
   #lastKey: Uint8Array = new Uint8Array(0);
   #nextRank = 0;
-  /** Set while the pops of these slots' matching keys wait, so that the kept ones run out. */
+  /** Set while the covered pops of these slots' keys wait, so that the kept ones run out. */
   hold: Hold | undefined;
   /** Called inside a record when held keys may serve their waiting clients again. */
   readonly #released: () => void;
@@ -66,8 +75,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   /** Called inside apply with the number of elements that `lose` drops. It must not influence the state. */
   onLoss: ((elements: number) => void) | undefined;
 
-  constructor(settings: Pick<ReplicatedSettings, 'reliable-pops'>, released: () => void) {
-    this.#settings = settings;
+  constructor(machine: PopSettings, released: () => void) {
+    this.#machine = machine;
     this.#released = released;
   }
 
@@ -91,24 +100,28 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     if (this.#all.size > 0) keyspace?.listen(this, true);
   }
 
-  /** Returns whether `reliable-pops` names this key. */
-  matches({ bytes, start, end }: ByteSpan): boolean {
-    const text = this.#settings['reliable-pops'];
-    if (text !== this.#patterns.text)
-      this.#patterns = { text, all: text === '' ? [] : text.split(' ').map((one) => Buffer.from(one, 'latin1')) };
-    return this.#patterns.all.some((pattern) => globMatch(pattern, 0, pattern.length, bytes, start, end));
+  get coverage(): Coverage {
+    const { old, settings } = this.#machine;
+    const setting = settings['reliable-pops'];
+    if (this.#coverage?.setting !== setting || this.#coverage.old !== old) this.#coverage = new Coverage(setting, old);
+    return this.#coverage;
   }
 
   // --- Pops
 
-  /** False if no pop of the running command will be kept, whatever its key. */
-  get mayKeep(): boolean {
-    return this.#settings['reliable-pops'] !== '' && this.popper !== undefined;
+  /** Returns whether the running command's pop of this key will be kept. */
+  wants(args: Args, key: Handle): boolean {
+    if (this.popper === undefined) return false;
+    const { bytes, start, end } = this.#keyspace!.keySpan(key);
+    return this.coverage.ofPop(args, bytes, start, end);
   }
 
-  /** Returns whether the running command's pop of this key will be kept. */
-  wants(key: Handle): boolean {
-    return this.mayKeep && this.matches(this.#keyspace!.keySpan(key));
+  /** Returns whether the running script may be kept as a pop. Its keys are the arguments [first, end). */
+  mayWantScript(args: Args, first: number, end: number): boolean {
+    if (this.popper === undefined) return false;
+    const { coverage } = this;
+    for (let i = first; i < end; i++) if (coverage.mayBeOfScript(args, i)) return true;
+    return false;
   }
 
   /** Returns the receiver of a wanted pop's elements. `popOf` must follow before the key changes. */
@@ -182,9 +195,19 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     return false;
   }
 
-  /** Returns whether pops of this key should wait. One that runs all the same is kept like any other. */
-  holds(key: ByteSpan): boolean {
-    return this.hold?.slots.has(keySlot(key.bytes, key.start, key.end)) === true && this.matches(key);
+  /** Returns whether covered pops of this key should wait. One that runs all the same is kept like any other. */
+  holds(bytes: Uint8Array, start: number, end: number): boolean {
+    return this.hold?.slots.has(keySlot(bytes, start, end)) === true;
+  }
+
+  /** Returns whether the commands that wait for this key should go on waiting. To keep their order, all or none do. */
+  holdsWaiters({ bytes, start, end }: ByteSpan, waiters: Iterable<{ readonly command: Uint8Array }>): boolean {
+    if (!this.holds(bytes, start, end)) return false;
+    const args = new Args();
+    for (const { command } of waiters)
+      if (parseRequestInto(args, command, 0, command.length) && this.coverage.ofPop(args, bytes, start, end))
+        return true;
+    return false;
   }
 
   /** Ends a hold that has run out. Must run inside a record, which then serves the waiting clients. */

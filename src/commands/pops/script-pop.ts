@@ -31,7 +31,7 @@ export class ScriptPop {
 
   /** Notes that a call of ZREM is about to remove its only member. */
   removes(db: number, key: Handle, call: Args, score: number): void {
-    if (this.#script.run.writes > 1 || !this.#keptPops.wants(key) || !this.#declaresKeyOf(call)) return;
+    if (this.#script.run.writes > 1 || !this.#keptPops.coverage.ofScript(call) || !this.#declaresKeyOf(call)) return;
     const packer = this.#keptPops.pack();
     packer.add(call.bytes, call.start(2), call.end(2));
     packer.addScore(score);

@@ -99,8 +99,8 @@ export class Machine implements MachineHost {
   /** Newest published snapshot. */
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
-  readonly waiters: Waiters = new Waiters((key) => this.keptPops.holds(key));
-  readonly keptPops = new KeptPops(this.settings, () => this.waiters.recheckAll());
+  readonly waiters: Waiters = new Waiters((key, waiters) => this.keptPops.holdsWaiters(key, waiters));
+  readonly keptPops: KeptPops = new KeptPops(this, () => this.waiters.recheckAll());
   readonly watches: Watches = new Watches(this);
   readonly stamps = new Stamps();
   readonly scripting: Scripting;

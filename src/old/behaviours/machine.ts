@@ -70,4 +70,8 @@ export const OF_MACHINE = {
     last: 12,
     was: 'WATCH can miss a change by the first record of an entry whose index is a multiple of 2^32.',
   },
+  popsLackAuto: {
+    last: 17,
+    was: 'An empty reliable-pops keeps no pop, and auto and none are patterns like any other.',
+  },
 } satisfies Behaviours;

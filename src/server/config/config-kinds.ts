@@ -2,12 +2,15 @@
 // `expected` explains the same in messages about the file.
 import { formatNotificationClasses, parseNotificationClasses } from '../../base/notification-classes.ts';
 import {
+  POPS_AUTO,
+  POPS_NONE,
   RELIABLE_POPS_BYTES_MAX,
   REPLICATED_SETTING_ALIASES,
   REPLICATED_SETTING_RANGES,
   ReplicatedSettings,
   type IntegerSettingName,
 } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import { strayByte } from './config-text.ts';
 
 export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: string };
@@ -299,7 +302,7 @@ function patternMistake(pattern: string): string | undefined {
     return 'a pattern cannot contain a space or end in a backslash: match that byte with ?';
   if (/^["'#]/.test(pattern)) return `a pattern cannot begin with ${pattern[0]!}: write [${pattern[0]!}] to match it`;
   if (/^(?:yes|no|on|off|true|false)$/i.test(pattern))
-    return `the patterns name keys: write * for all keys, "" for none, or [${pattern[0]!}]${pattern.slice(1)} for that key`;
+    return `the patterns name keys: write auto for job queues, * for all keys, none for no key, or [${pattern[0]!}]${pattern.slice(1)} for that key`;
   if (/(?<!\[),/.test(pattern)) return 'the patterns are separated by spaces: write [,] to match a comma';
   // Node.js gives U+FFFD for bytes of the environment and the command line that are not UTF-8.
   if (strayByte(pattern) !== undefined || pattern.includes('\uFFFD'))
@@ -307,24 +310,41 @@ function patternMistake(pattern: string): string | undefined {
   return undefined;
 }
 
-/** Glob patterns of keys, kept as one text with single spaces between them. */
+/** Keywords and glob patterns of `reliable-pops`, kept as one text with single spaces between them. '' is `auto`. */
 export function keyPatterns(options: Options): Directive<string> {
+  const format = (value: string): string => value || POPS_AUTO;
   return declare<string>('', options, {
-    expected: `glob patterns without spaces, of up to ${RELIABLE_POPS_BYTES_MAX} bytes together, or "" for none`,
+    expected: `none, or auto and glob patterns without spaces, of up to ${RELIABLE_POPS_BYTES_MAX} bytes together`,
     multiple: true,
     accumulates: true,
-    parse: (given, before) => {
-      if (given.length === 0) return fail('wrong number of arguments');
-      if (given.join(' ') === '') return done('');
-      const value = [...(before ? [before] : []), ...given].join(' ');
+    parse: (args, before) => {
+      if (args.length === 0) return fail('wrong number of arguments');
+      if (args.join(' ') === '') return done('');
+      const given = args.map((arg) => [POPS_AUTO, POPS_NONE].find((keyword) => keyword === arg.toLowerCase()) ?? arg);
+      if (given.includes(POPS_NONE))
+        return given.length === 1
+          ? done(POPS_NONE)
+          : fail('the patterns cannot stand beside none: write [n]one for that key');
+      const earlier = before === undefined || before === POPS_NONE ? [] : format(before).split(' ');
+      const value = [...new Set([...earlier, ...given])].join(' ');
       if (Buffer.byteLength(value) > RELIABLE_POPS_BYTES_MAX)
         return fail(`the patterns must not be longer than ${RELIABLE_POPS_BYTES_MAX} bytes together`);
       const mistake = given.map(patternMistake).find((found) => found !== undefined);
-      return mistake === undefined ? done(value) : fail(mistake);
+      return mistake === undefined ? done(value === POPS_AUTO ? '' : value) : fail(mistake);
     },
-    format: (value) => value,
-    lines: (value) => [value.split(' ')],
+    format,
+    lines: (value) => [format(value).split(' ')],
   });
+}
+
+/**
+ * Returns why CONFIG SET must refuse this text for `reliable-pops`, although a file may have it. An empty text used to
+ * turn the setting off, so whoever sends it may expect either.
+ */
+export function misleadingPops(text: string, old: Old): string | undefined {
+  if (!old.popsLackAuto)
+    return text === '' ? 'the patterns are missing: write none to turn it off, or auto' : undefined;
+  return text.toLowerCase().split(' ').includes(POPS_AUTO) ? 'auto needs the upgrade to be finished' : undefined;
 }
 
 /** Classes of keyspace notifications, as letters. */

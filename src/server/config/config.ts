@@ -26,8 +26,9 @@ import {
   YES,
 } from '../../base/replicated-settings.ts';
 import { globMatchText } from '../../commands/common/glob.ts';
+import { oldAt } from '../../old/old.ts';
 import { hasOwnStore, rewriteFile, type ConfigFiles, type LoadedConfig } from './config-file.ts';
-import type { Parsed } from './config-kinds.ts';
+import { misleadingPops, type Parsed } from './config-kinds.ts';
 import {
   DIRECTIVE_NAMES,
   directive,
@@ -251,7 +252,10 @@ export class Config {
   get(patterns: readonly string[], hasAllRights = false): Array<readonly [string, string]> {
     const found = new Map<string, string>();
     const show = (shown: string, name: DirectiveName): void => {
-      if (!found.has(shown)) found.set(shown, directive(name).format(this.#current(name)));
+      // Until its upgrade is finished, a cluster without patterns does not have `auto`.
+      const isOff =
+        name === 'reliable-pops' && this.#current(name) === '' && oldAt(this.#cluster().version).popsLackAuto;
+      if (!found.has(shown)) found.set(shown, isOff ? '' : directive(name).format(this.#current(name)));
     };
     for (const pattern of patterns) {
       if (!/[[*?]/.test(pattern)) {
@@ -308,6 +312,8 @@ export class Config {
         continue;
       }
       Object.assign(values, { [name]: parsed.value });
+      const misleads = name === 'reliable-pops' ? misleadingPops(text, oldAt(this.#cluster().version)) : undefined;
+      if (misleads !== undefined) return failed(name, misleads);
       if (isNeverLocal(name) || this.#isShared(name))
         replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;

@@ -364,8 +364,9 @@ const operation = {
     scope: 'replicated',
     runtime: true,
     docs:
-      'Glob patterns of lists and sorted sets; several lines add up. An element that is popped from such a key returns ' +
-      'to it unless its reply reaches the client, so after a fault it may be delivered twice. Empty: none.',
+      'Pops whose elements return to their key unless the reply reaches the client, so that after a fault they may be ' +
+      'delivered twice. auto: those of Sidekiq, Celery and RQ. A glob pattern: all pops of those keys; write auto ' +
+      'beside it to have both. Several lines add up. none: no pops.',
   }),
   'tracking-table-max-keys': int(1_000_000, 0, SAFE_MAX, {
     group: 'operation',

@@ -30,7 +30,11 @@ export class HoldGate implements CommandCheck {
     const { keptPops } = this.#server.engine.machine;
     let isHeld = false;
     pushKeyPositions(spec, args, (i) => {
-      isHeld ||= i < args.count && keptPops.holds({ bytes: args.bytes, start: args.start(i), end: args.end(i) });
+      if (isHeld || i >= args.count || !keptPops.holds(args.bytes, args.start(i), args.end(i))) return;
+      isHeld =
+        spec.group === 'scripting'
+          ? keptPops.coverage.mayBeOfScript(args, i)
+          : keptPops.coverage.ofPop(args, args.bytes, args.start(i), args.end(i));
     });
     if (isHeld) this.#stalled.add(session);
     return isHeld;

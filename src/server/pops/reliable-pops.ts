@@ -168,7 +168,7 @@ export class ReliablePops implements Service {
       for (const [session, { key }] of this.deliveries.stuckFor(
         isStopping ? STOP_PATIENCE_TICKS : HOLD_PATIENCE_TICKS,
       )) {
-        const isInTheWay = isStopping || keptPops.holds({ bytes: key, start: 0, end: key.length });
+        const isInTheWay = isStopping || keptPops.holds(key, 0, key.length);
         if (!isInTheWay || session.socket.closing) continue;
         log.warn({ client: session.socket.remoteAddr }, 'closing a client that does not read the reply to its pop');
         session.close();

@@ -367,4 +367,15 @@ export const LOGS: readonly OldLog[] = [
       exec();
     },
   },
+  {
+    name: 'jobs are popped without reliable-pops, and with its keywords',
+    pins: ['popsLackAuto'],
+    write(log) {
+      for (const [i, key] of ['queue:default', 'auto', 'none'].entries()) {
+        if (i > 0) log.set([['reliable-pops', key]]);
+        log.run('RPUSH', key, 'a', 'b');
+        log.command(['BRPOP', key, 0], { sequence: i + 1 });
+      }
+    },
+  },
 ];

@@ -47,16 +47,31 @@ test('the patterns are the same bytes from every source', () => {
   ]).toEqual(Array(7).fill(BYTES));
 });
 
-test('the setting is off by default, and an empty value turns it off', () => {
+test('the default is auto, and so is an empty line of a file or the environment', () => {
   const node = ManualNode.leader(`--${NAME}`, 'a');
-  expect(ask(node, 'CONFIG', 'SET', NAME, '')).toBe(OK);
+  expect(ask(node, 'CONFIG', 'SET', NAME, 'AUTO')).toBe(OK);
+  expect([shown(ManualNode.leader()), shown(node)]).toEqual(['auto', 'auto']);
   expect([
-    ManualNode.leader().machine.settings[NAME],
     node.machine.settings[NAME],
-    shown(node),
+    seedOf(filesWith(`${NAME} auto\n${NAME} auto`)),
     seedOf(filesWith(`${NAME} a\n${NAME} ""`)),
     seedOf(filesWith(`${NAME} a`, { HOLDFAST_RELIABLE_POPS: '""' })),
-  ]).toEqual(Array(5).fill(''));
+  ]).toEqual(Array(4).fill(new ReplicatedSettings()[NAME]));
+});
+
+test('CONFIG SET refuses the empty value, which used to turn the setting off', () => {
+  const node = ManualNode.leader(`--${NAME}`, 'a');
+  expect(ask(node, 'CONFIG', 'SET', NAME, '')).toMatch(/^-ERR .*write none to turn it off/);
+  expect([ask(node, 'CONFIG', 'SET', NAME, 'None'), shown(node)]).toEqual([OK, 'none']);
+});
+
+test.each([
+  ['auto|a', 'auto a'],
+  ['a|auto', 'a auto'],
+  ['auto a|none', 'none'],
+  ['none|a', 'a'],
+])('the lines %s give %s', (lines, value) => {
+  expect(seedOf(filesWith(`${NAME} ${lines.replace('|', `\n${NAME} `)}`))).toBe(value);
 });
 
 test.each([
@@ -66,10 +81,11 @@ test.each([
   ['a ""', /cannot be empty/],
   ['"\\xff*"', /valid UTF-8/],
   ['\uFFFD*', /valid UTF-8/],
-  ['yes', /write \* for all keys/],
-  ['OFF', /write \* for all keys/],
+  ['yes', /\* for all keys/],
+  ['OFF', /none for no key/],
+  ['none a', /beside none/],
   ['queue:*,celery*', /separated by spaces/],
-  ['# none', /cannot begin with #/],
+  ['# nothing', /cannot begin with #/],
   [`a ${'ä'.repeat(RELIABLE_POPS_BYTES_MAX / 2)}`, /longer than 4096 bytes/],
 ])('a file, the environment and CONFIG SET refuse mistake %#', (text, error) => {
   expect(() => seedOf(filesWith(`${NAME} ${text}`))).toThrow(error);
@@ -105,7 +121,7 @@ test('the patterns are in the digest and in snapshots, apart from the integers t
 
 test.each([
   ['the patterns of the cluster', MACHINE_VERSION, BYTES, BYTES],
-  ['that the cluster has none', MACHINE_VERSION, '', ''],
+  ['that the cluster has the default', MACHINE_VERSION, '', ''],
   ['nothing over patterns that are not in force yet', 14, '', 'given'],
 ])('CONFIG REWRITE writes %s', (_, version, inForce, written) => {
   const files = filesWith(written === 'given' ? `${NAME} given\n` : `${NAME} given\n${NAME} too\n`);

@@ -46,7 +46,7 @@ describe.each(POPS)('%s', (pop) => {
 
   test('replies as without the setting', () => {
     const plain = queues();
-    plain.other.ask('CONFIG', 'SET', 'reliable-pops', '');
+    plain.other.ask('CONFIG', 'SET', 'reliable-pops', 'none');
     expect(queues().worker.ask(pop)).toEqual(plain.worker.ask(pop));
     expect(plain.kept.size).toBe(0);
   });
@@ -365,7 +365,7 @@ describe('an element that returns', () => {
     const { list, other, worker } = queues();
     worker.ask('LPOP q');
     other.ask('DEL q');
-    other.ask('CONFIG', 'SET', 'reliable-pops', '');
+    other.ask('CONFIG', 'SET', 'reliable-pops', 'none');
     worker.reset();
     expect(list()).toEqual(['a']);
   });

@@ -1,7 +1,7 @@
 // Follows each job through the log, the node's socket and its worker, and judges at the end of the run. It takes the
 // rules from docs/guarantees.md#reliable-pops, and never asks a node what it has decided.
 //
-// Rules for the keys that `reliable-pops` names:
+// Rules for the keys of queue libraries, which `reliable-pops` covers by default:
 // - A job is in its queue, or a worker has received it. The one exception needs two things. The node was allowed to
 //   confirm: its kernel had taken the whole reply, and then came input, an orderly close, or a second without a reset.
 //   And the worker closed its socket without reading the reply, or the reply was lost with the node's machine.
@@ -20,9 +20,13 @@ import type { Scheduler } from '../scheduler.ts';
 import { Violation } from '../trace.ts';
 import type { Tap, Tcp } from './tcp.ts';
 
-export const PATTERNS = 'sure:list? sure:z*';
-export const LISTS = ['sure:list1', 'sure:list2', 'plain:list'];
-export const SORTED_SETS = ['sure:zset', 'plain:zset'];
+/** Keys that a Celery worker with the queue `mail` names in its BRPOP. */
+export const CELERY_LISTS = ['mail', 'mail\x06\x163'];
+/** The default covers every pop that the workers send to these keys, and none that they send to the plain ones. */
+const SURE_LISTS = ['rq:queue:list', 'queue:default', ...CELERY_LISTS];
+const SURE_SORTED_SETS = ['rq:queue:zset', 'schedule'];
+export const LISTS = [...SURE_LISTS, 'plain:list', 'coupon:queue:1'];
+export const SORTED_SETS = [...SURE_SORTED_SETS, 'plain:zset'];
 
 /** The page's second and ten seconds, on the fastest clock that a node can have. */
 const SECOND_MS = 980;
@@ -58,7 +62,7 @@ interface Take {
   returned?: { readonly atMs: number; readonly by: Returner; readonly waitedMs: number };
 }
 
-const isSure = ({ key }: Job): boolean => key.startsWith('sure:');
+const isSure = ({ key }: Job): boolean => SURE_LISTS.includes(key) || SURE_SORTED_SETS.includes(key);
 const jobNamesIn = (reply: Plain): string[] =>
   Array.isArray(reply) ? reply.flatMap(jobNamesIn) : typeof reply === 'string' && /^j\d+$/.test(reply) ? [reply] : [];
 const originOf = ({ node, boot, session }: WaitingSession): string => `${node}:${boot}:${session}`;
@@ -145,7 +149,7 @@ export class Ledger implements Guests {
   readonly #scheduler: Scheduler;
   readonly #hasFaults: boolean;
   readonly #jobs = new Map<string, Job>();
-  /** Takes from keys that the setting names, by the id of their pop, until a record confirms or returns them. */
+  /** Takes from keys that the setting covers, by the id of their pop, until a record confirms or returns them. */
   readonly #kept = new Map<string, Take[]>();
 
   constructor(scheduler: Scheduler, hasFaults: boolean) {

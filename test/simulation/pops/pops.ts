@@ -1,10 +1,10 @@
-// Adds job queues to a run, some of which `reliable-pops` names: workers (workers.ts) on sockets that behave as TCP does
-// (tcp.ts), and the ledger that judges what becomes of each job (ledger.ts).
+// Adds job queues to a run, some of which `reliable-pops` covers by default: workers (workers.ts) on sockets that
+// behave as TCP does (tcp.ts), and the ledger that judges what becomes of each job (ledger.ts).
 import { Prng } from '../../../src/base/prng.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Life, SimNode } from '../node.ts';
 import type { RunOptions, Settings, Simulator } from '../simulator.ts';
-import { Ledger, LISTS, PATTERNS, type Route, SORTED_SETS } from './ledger.ts';
+import { Ledger, LISTS, type Route, SORTED_SETS } from './ledger.ts';
 import { Connection, produce, type Site, Worker } from './workers.ts';
 
 /** Troubles of a run. Only 'faults' excuses a job that is doubled without a reset. */
@@ -44,12 +44,9 @@ export function withPops(options: RunOptions): RunOptions {
   };
 }
 
-/** Names the queues in the setting. An eviction would lose jobs by right, so the memory has no limit. */
-export function withReliablePops({ replicas, replicated }: Settings): Settings {
-  return {
-    replicas,
-    replicated: [...replicated.filter(([name]) => !name.startsWith('maxmemory')), ['reliable-pops', PATTERNS]],
-  };
+/** Lifts the memory limit, since an eviction would lose jobs by right. */
+export function withoutEviction({ replicas, replicated }: Settings): Settings {
+  return { replicas, replicated: replicated.filter(([name]) => !name.startsWith('maxmemory')) };
 }
 
 export class Pops implements Site {
@@ -79,11 +76,11 @@ export class Pops implements Site {
     return nodes.flatMap(({ id, life }) => (life?.serves === true && members.isMember(id) ? [life] : []));
   }
 
-  /** Starts the clients once the log has the setting, which waits for the machine version. */
+  /** Starts the clients once the log has reached the machine version that has `auto`. */
   start(): void {
     if (this.#mode === undefined || this.isStopped()) return;
     const { prng, sim } = this;
-    if (!this.#lives.some(({ machine }) => machine.settings['reliable-pops'] !== ''))
+    if (!this.#lives.some(({ machine }) => !machine.old.popsLackAuto))
       return void sim.scheduler.after(20, () => this.start());
     this.ledger.count(`runs with ${this.#mode === 'calm' ? 'no fault' : this.#mode}`);
     produce(this, prng.pick([30, 60, 120]));

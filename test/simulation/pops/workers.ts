@@ -7,7 +7,7 @@ import type { Life } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
 import { encodeCommand } from '../workload.ts';
-import { type Ledger, LISTS, Route, SORTED_SETS } from './ledger.ts';
+import { CELERY_LISTS, type Ledger, LISTS, Route, SORTED_SETS } from './ledger.ts';
 import { type Reader, Tcp } from './tcp.ts';
 
 /** Silence after which a client closes its connection. */
@@ -122,9 +122,16 @@ export function produce(site: Site, gapMs: number, former?: Connection): void {
   sim.scheduler.after(2 * gapMs * prng.unit(), () => produce(site, gapMs, connection));
 }
 
+/** Keys that a command takes from. So each key is either always covered by `reliable-pops`, or never. */
+function keysOf(command: string): string[] {
+  if (command === 'EVAL') return ['schedule', 'plain:zset'];
+  if (command.includes('Z')) return ['rq:queue:zset', 'plain:zset'];
+  return ['rq:queue:list', 'plain:list', command === 'BRPOP' ? 'queue:default' : 'coupon:queue:1'];
+}
+
 function anyPop(prng: Prng): string[] {
-  const isList = prng.chance(0.6);
-  const keys = prng.shuffle([...(isList ? LISTS : SORTED_SETS)]).slice(0, 1 + prng.below(3));
+  const isList = prng.chance(0.65);
+  const keys = (command: string): string[] => prng.shuffle(keysOf(command)).slice(0, 1 + prng.below(3));
   const [name, end] = isList
     ? prng.pick([
         ['LPOP', 'LEFT'],
@@ -134,15 +141,18 @@ function anyPop(prng: Prng): string[] {
         ['ZPOPMIN', 'MIN'],
         ['ZPOPMAX', 'MAX'],
       ] as const);
-  if (!isList && prng.chance(0.2)) return ['EVAL', TAKE_DUE, '1', keys[0]!, String(prng.below(5))];
+  if (!isList && prng.chance(0.4)) return ['EVAL', TAKE_DUE, '1', keys('EVAL')[0]!, String(prng.below(5))];
   const [count, timeout] = [String(1 + prng.below(3)), prng.pick(['0.05', '0.3', '0.3', '0'])];
-  const [multiple, ...rest] = [isList ? 'LMPOP' : 'ZMPOP', String(keys.length), ...keys, end, 'COUNT', count];
+  if (isList && prng.chance(0.35)) return ['BRPOP', ...(prng.chance(0.6) ? CELERY_LISTS : ['queue:default']), timeout];
+  const multiple = isList ? 'LMPOP' : 'ZMPOP';
+  const [some, blocking] = [keys(name), [`B${name}`, ...keys(`B${name}`), timeout]];
+  const rest = [String(some.length), ...some, end, 'COUNT', count];
   return prng.pick([
-    [name, keys[0]!],
-    [name, keys[0]!, count],
+    [name, some[0]!],
+    [name, some[0]!, count],
     [multiple, ...rest],
-    [`B${name}`, ...keys, timeout],
-    [`B${name}`, ...keys, timeout],
+    blocking,
+    blocking,
     [`B${multiple}`, timeout, ...rest],
   ]);
 }

@@ -1,0 +1,92 @@
+// Decides which pops a value of `reliable-pops` covers. A pattern covers every pop of its keys. `auto` goes by command and
+// key, so that it finds the queue libraries, and not the lists that hold a semaphore's tokens or a stock of coupons.
+//
+// What must hold: these rules decide outcomes at apply, so a change of them needs an old behaviour (src/old).
+//
+// Hot path: each pop and each script asks, and nothing here allocates for that.
+import { compareBytes } from '../../base/bytes.ts';
+import { POPS_AUTO, POPS_NONE } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
+import type { Args } from '../../resp/args.ts';
+import { globMatch } from '../common/glob.ts';
+
+type Globs = readonly Uint8Array[];
+
+const globsOf = (patterns: readonly string[]): Globs => patterns.map((pattern) => Buffer.from(pattern, 'latin1'));
+
+/** Kombu, the transport of Celery, puts these two bytes between a queue's name and a priority. */
+const PRIORITY_LIST = '*\x06\x16*';
+/** Sidekiq's queues, also in a namespace. */
+const OF_BRPOP = globsOf(['queue:*', '*:queue:*']);
+/** Keys that show a BRPOP to be Celery's. It also names each queue without a priority, whatever that is called. */
+const CELERY_SIGNS = globsOf([PRIORITY_LIST, 'celery']);
+/** End of the last key of Celery's BRPOP, if the separator is the colon that Celery's manual suggests. */
+const LAST_PRIORITY = Buffer.from(':9');
+const OF_RPOP = globsOf(['celery*', PRIORITY_LIST]);
+/** RQ's queues, also with a key prefix that ends in `rq`. */
+const OF_ANY_POP = globsOf(['rq:queue:*', '*[:/._]rq:queue:*', '*{rq}:queue:*']);
+/** Sidekiq's sets of due jobs. In a namespace the name says too little, so the member must be one of its jobs. */
+const OF_SCRIPT = globsOf(['schedule', 'retry']);
+const OF_SCRIPT_IN_NAMESPACE = globsOf(['*:schedule', '*:retry']);
+const SIDEKIQ_JOB = globsOf(['{*"jid":*']);
+
+function matches(globs: Globs, bytes: Uint8Array, start: number, end: number): boolean {
+  for (const glob of globs) if (globMatch(glob, 0, glob.length, bytes, start, end)) return true;
+  return false;
+}
+
+const matchesAt = (globs: Globs, args: Args, i: number): boolean =>
+  matches(globs, args.bytes, args.start(i), args.end(i));
+
+function isCeleryBrpop(args: Args): boolean {
+  const { bytes } = args;
+  const last = args.count - 2;
+  const suffixAt = args.end(last) - LAST_PRIORITY.length;
+  const endsInPriority =
+    suffixAt > args.start(last) &&
+    compareBytes(bytes, suffixAt, args.end(last), LAST_PRIORITY, 0, LAST_PRIORITY.length) === 0;
+  for (let i = 1; i <= last; i++) {
+    if (matchesAt(CELERY_SIGNS, args, i)) return true;
+    if (endsInPriority && compareBytes(bytes, args.start(i), args.end(i), bytes, args.start(last), suffixAt) === 0)
+      return true;
+  }
+  return false;
+}
+
+export class Coverage {
+  readonly setting: string;
+  readonly old: Old;
+  readonly #isAuto: boolean;
+  readonly #patterns: Globs;
+
+  constructor(setting: string, old: Old) {
+    this.setting = setting;
+    this.old = old;
+    const given = setting === '' ? [] : setting.split(' ');
+    this.#isAuto = !old.popsLackAuto && (setting === '' || given.includes(POPS_AUTO));
+    if (old.popsLackAuto) this.#patterns = globsOf(given);
+    else this.#patterns = globsOf(setting === POPS_NONE ? [] : given.filter((one) => one !== POPS_AUTO));
+  }
+
+  /** Returns whether this pop command is covered when it takes from this key. */
+  ofPop(args: Args, bytes: Uint8Array, start: number, end: number): boolean {
+    if (matches(this.#patterns, bytes, start, end)) return true;
+    if (!this.#isAuto) return false;
+    if (args.is(0, 'BRPOP') && (matches(OF_BRPOP, bytes, start, end) || isCeleryBrpop(args))) return true;
+    return (args.is(0, 'RPOP') && matches(OF_RPOP, bytes, start, end)) || matches(OF_ANY_POP, bytes, start, end);
+  }
+
+  /** Returns whether a script may be covered when it takes a member from the key at this argument. */
+  mayBeOfScript(args: Args, i: number): boolean {
+    return this.#ofAnyMember(args, i) || (this.#isAuto && matchesAt(OF_SCRIPT_IN_NAMESPACE, args, i));
+  }
+
+  /** Returns whether a script is covered whose only write is this ZREM of one member. */
+  ofScript(zrem: Args): boolean {
+    return this.#ofAnyMember(zrem, 1) || (this.mayBeOfScript(zrem, 1) && matchesAt(SIDEKIQ_JOB, zrem, 2));
+  }
+
+  #ofAnyMember(args: Args, i: number): boolean {
+    return matchesAt(this.#patterns, args, i) || (this.#isAuto && matchesAt(OF_SCRIPT, args, i));
+  }
+}
