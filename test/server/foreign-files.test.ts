@@ -4,6 +4,8 @@ import { describe, expect, test } from 'vitest';
 import { loadConfig } from '../../src/node/load-config.ts';
 import type { LoadedConfig } from '../../src/server/config/config-file.ts';
 import { Config } from '../../src/server/config/config.ts';
+import { directiveNamed } from '../../src/server/config/directives.ts';
+import { passedOverNames } from '../../src/server/config/redis-directives.ts';
 import { MemoryFiles } from './memory-files.ts';
 
 const PATH = '/etc/holdfast.conf';
@@ -22,6 +24,12 @@ function mistakes(text: string | Uint8Array): string[] {
       .map((line) => line.trim());
   }
   return [];
+}
+
+/** Returns the error of a CONFIG SET on a node with this file. */
+function errorOf(text: string, name: string, value: string): string | undefined {
+  const change = new Config(load(text), new MemoryFiles()).check([[name, value]]);
+  return typeof change === 'string' ? change : undefined;
 }
 
 /** What stands uncommented in valkey.conf of Valkey 9, and not in redis.conf of Redis 7.0. */
@@ -83,14 +91,25 @@ io-threads-client-types normal
 /** Directives with their default, and with a value that promises what Holdfast does not do. */
 const PROMISES = [
   ['bitmap-default-roaring', 'no', 'yes'],
+  ['cluster-allow-pubsubshard-when-down', 'yes', 'no'],
+  ['cluster-allow-reads-when-down', 'no', 'yes'],
+  ['cluster-announce-client-ipv4', '""', '10.0.0.1'],
+  ['cluster-announce-client-port', '0', '7000'],
+  ['cluster-databases', '1', '16'],
+  ['cluster-replica-no-failover', 'no', 'yes'],
   ['cluster-replica-priority', '0', '5'],
   ['hotkeys-top-k', '0', '16'],
   ['lazyexpire-nested-arbitrary-keys', 'yes', 'no'],
+  ['locale-collate', 'C.UTF-8', 'de_DE.UTF-8'],
   ['maxclients-reserved', '0', '10'],
   ['maxmemory-eval-scripts', '0', '1mb'],
   ['maxmemory-scripts', '0', '5%'],
   ['preload-file', '""', 'rdb:/backup/dump.rdb'],
   ['priority-subnets', '""', '10.0.0.0/8'],
+  ['replica-announced', 'yes', 'no'],
+  ['replica-priority', '100', '0'],
+  ['replica-serve-stale-data', 'yes', 'no'],
+  ['slave-serve-stale-data', 'YES', 'NO'],
   ['tls-alt-cert-file', '""', 'other.crt'],
   ['tls-alt-key-file', '""', 'other.key'],
   ['tls-expected-peer-name', '""', 'node.example'],
@@ -138,6 +157,33 @@ describe('files made for Redis', () => {
   test.each(PROMISES)('%s is taken with its default, and refused with a promise', (name, harmless, promise) => {
     expect(load(`${name} ${harmless}`).passedOver).toEqual([name]);
     expect(mistakes(`${name} ${promise}`)).toEqual([expect.stringContaining(`${name}: Holdfast does not support`)]);
+    expect(errorOf('', name, harmless.replaceAll('"', ''))).toBeUndefined();
+    expect(errorOf('', name, promise)).toContain(`'${name}') - Holdfast does not support`);
+  });
+
+  test.each([
+    ['dbfilename', 'dump.rdb', 'backup.rdb'],
+    ['hide-user-data-from-log', 'no', 'yes'],
+    ['latency-tracking-info-percentiles', '50.0 99.0 99.9', '90'],
+    ['oom-score-adj', 'no', 'yes'],
+    ['pidfile', '', '/run/redis.pid'],
+    ['slowlog-entry-max-argc', '32', '2'],
+    ['syslog-enabled', 'no', 'yes'],
+    ['tls-client-cert-file', '', 'client.crt'],
+  ])('%s does not keep a node from starting, but CONFIG SET refuses a value without effect', (name, usual, other) => {
+    expect(errorOf('', name, usual)).toBeUndefined();
+    expect(errorOf('', name, other)).toContain('Holdfast does not support');
+    expect(errorOf(`${name} ${other}`, name, other)).toBeUndefined();
+  });
+
+  test('CONFIG SET refuses a bad zone, and replicas that would not refuse writes', () => {
+    expect(errorOf('', 'availability-zone', 'a\nb')).toContain('without control characters');
+    expect(errorOf('replica-read-only yes', 'replica-read-only', 'yes')).toContain('see follower-writes');
+  });
+
+  test('each directive that Holdfast lacks is declared once', () => {
+    const names = passedOverNames();
+    expect(names.filter((name, i) => names.indexOf(name) !== i || directiveNamed(name) !== undefined)).toEqual([]);
   });
 
   test('CONFIG GET repeats the names of the files, but no ignored password', () => {

@@ -38,7 +38,7 @@ import {
   type ConfigValues,
   type DirectiveName,
 } from './directives.ts';
-import { fateOf, isAlsoTaken } from './redis-directives.ts';
+import { fateAtRunTime, isAlsoTakenAtRunTime } from './redis-directives.ts';
 import { relationMistakes } from './relations.ts';
 
 /** CONFIG SET that passed all checks. */
@@ -291,10 +291,11 @@ export class Config {
         own.push([name, text]);
         continue;
       }
-      const fate = fateOf(given, [text]);
+      const fate = fateAtRunTime(given, text);
       if (fate.kind === 'unknown')
         return refused ?? `ERR Unknown option or number of arguments for CONFIG SET - '${given}'`;
-      if (fate.kind === 'refused')
+      // Tools set again all that CONFIG GET returned, and that includes the values of the file.
+      if (fate.kind === 'refused' && text !== this.#passedOver.get(lower))
         refused ??= failed(given, `Holdfast does not support this Redis directive: ${fate.why}`);
       passedOver.set(lower, text);
     }
@@ -307,7 +308,7 @@ export class Config {
       const parsed = this.#parse(name, text);
       if (!parsed.ok) {
         if (IMMUTABLE_IN_REDIS.has(name)) return failed(name, `${IMMUTABLE}: ${parsed.error}`);
-        if (!isAlsoTaken(name, [text])) return failed(name, parsed.error);
+        if (!isAlsoTakenAtRunTime(name, text)) return failed(name, parsed.error);
         passedOver.set(name, text);
         continue;
       }

@@ -1,54 +1,59 @@
-// Judges directives of Redis and Valkey that Holdfast lacks, since existing files are full of them. One without a
-// meaning here is ignored; one that would change a promise is refused with the reason.
+// Judges directives of Redis (up to 8.12) and Valkey (up to 9.2) that Holdfast lacks, since existing files are full of
+// them. Each declares which of its values are harmless. Those are ignored, and any other is refused with the reason.
 //
-// What must hold: nothing is ignored on which a client or an operator could rely. A value may be ignored if it asks for
-// less than Holdfast does (appendonly no), or is a default that nobody chose.
+// What must hold:
+// - A value is harmless if it asks for less than Holdfast does (appendonly no), is a default that nobody chose, or changes
+//   nothing on which a client or an operator could rely.
+// - CONFIG SET accepts only harmless values. A file may also have those of REFUSED_AT_RUN_TIME, and the node logs them.
 import type { DirectiveName } from './directives.ts';
 
-/** Directives ignored whatever their value: of Redis up to 8.12 and Valkey up to 9.2, with older names. */
-const MEANINGLESS = new Set(
+/** Directives whose every value is harmless, by the reason. */
+const ALWAYS_HARMLESS: readonly string[] = [
+  // Memory, threads and scheduling are tuned here by other means, and no reply depends on them.
   `active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
-  active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper activedefrag
-  always-show-logo aof-disable-auto-gc aof-integrity-check aof-load-corrupt-tail-max-size aof-load-truncated
-  aof-offload-write-timeout aof-replication-offset aof-rewrite-cpulist aof-rewrite-incremental-fsync
-  aof-timestamp-enabled aof_rewrite_cpulist appenddirname appendfilename array-slice-size array-sparse-kmax
-  array-sparse-kmin auto-aof-rewrite-min-size auto-aof-rewrite-percentage backup-sealed-ttl backupdirname
-  bgsave-cpulist bgsave_cpulist bind-source-addr bio-aof-offload-enabled bio-cpulist bio_cpulist
-  cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down cluster-allow-replica-migration
-  cluster-announce-bus-port cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port
-  cluster-announce-client-tls-port cluster-announce-human-nodename cluster-blacklist-ttl
-  cluster-bus-port-protected-mode cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior
-  cluster-databases cluster-link-sendbuf-limit cluster-manual-failover-timeout cluster-message-gossip-perc
-  cluster-migration-barrier cluster-node-timeout cluster-ping-interval cluster-port cluster-replica-no-failover
-  cluster-replica-validity-factor cluster-slave-no-failover cluster-slave-validity-factor
-  cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len
-  cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout
-  cluster-slot-migration-write-pause-timeout config-rewrite-source-aware crash-log-enabled crash-memcheck-enabled
-  dbfilename debug-context disable-thp dual-channel-replication-enabled dynamic-hz enable-debug-assert
-  enable-module-command enable-protected-configs enable-script-debug events-per-io-thread extended-redis-compatibility
-  forkless-infrastructure-enabled forkless-policy hash-max-template-entries hash-min-template-entries
-  hash-rdb-load-max-template-entries hash-rdb-load-min-template-entries hash-rdb-load-template-disassembly-threshold
-  hash-seed hide-user-data-from-log hotkeys-sampling-percentage hotkeys-window-seconds ignore-warnings
-  io-threads-always-active io-threads-client-types io-threads-do-reads jemalloc-bg-thread key-memory-histograms
-  latency-tracking latency-tracking-info-percentiles list-max-ziplist-entries list-max-ziplist-value
-  loading-process-events-interval-bytes locale-collate log-timestamp-format lookahead lua-enable-deprecated-api
-  lua-enable-insecure-api lua-replicate-commands max-new-connections-per-cycle max-new-tls-connections-per-cycle
-  maxmemory-eviction-tenacity min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply
-  min-string-size-avoid-copy-reply-threaded mptcp off-cpu-tracking oom-score-adj oom-score-adj-values pidfile
-  prefetch-batch-max-size primaryauth primaryuser priority-preemptive-poll-interval-us proc-title-template
-  propagation-error-behavior rdb-del-sync-files rdb-save-incremental-fsync rdb-version-check rdbchecksum
-  rdbcompression rdma-bind rdma-completion-vector rdma-rx-size repl-backlog-size repl-backlog-ttl repl-compression
-  repl-compression-max-latency repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync repl-diskless-sync-delay
-  repl-diskless-sync-max-replicas repl-mptcp repl-rdb-channel repl-throttling-enabled replica-announced
-  replica-full-sync-buffer-limit replica-ignore-disk-write-errors replica-ignore-maxmemory replica-lazy-flush
-  replica-priority replica-serve-stale-data sanitize-dump-payload server-cpulist server_cpulist set-proc-title
-  shutdown-on-sigint shutdown-on-sigterm slave-ignore-maxmemory slave-lazy-flush slave-priority slave-serve-stale-data
-  slot-migration-max-failover-repl-bytes slowlog-entry-max-argc slowlog-entry-max-string-len socket-mark-id
-  stop-writes-on-bgsave-error stream-idmp-duration stream-idmp-maxsize stream-stats syslog-enabled syslog-facility
-  syslog-ident tcp-keepalive-probes tls-alt-key-file-pass tls-auto-reload-interval tls-client-cert-file
-  tls-client-key-file tls-client-key-file-pass tls-dh-params-file tls-session-cache-size tls-session-cache-timeout
-  use-exit-on-panic vset-force-single-threaded-execution watchdog-period`.split(/\s+/),
-);
+  active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper activedefrag disable-thp
+  dynamic-hz events-per-io-thread io-threads-always-active io-threads-client-types io-threads-do-reads
+  jemalloc-bg-thread loading-process-events-interval-bytes lookahead max-new-connections-per-cycle
+  max-new-tls-connections-per-cycle maxmemory-eviction-tenacity min-io-threads-avoid-copy-reply
+  min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded mptcp prefetch-batch-max-size
+  tcp-keepalive-probes tls-session-cache-size tls-session-cache-timeout`,
+  // These choose among encodings that Holdfast lacks.
+  `hash-max-template-entries hash-min-template-entries hash-rdb-load-max-template-entries
+  hash-rdb-load-min-template-entries hash-rdb-load-template-disassembly-threshold list-max-ziplist-entries
+  list-max-ziplist-value`,
+  // The log keeps every acknowledged write with its time and a checksum, however Redis would write or load its files.
+  `aof-disable-auto-gc aof-integrity-check aof-load-corrupt-tail-max-size aof-load-truncated
+  aof-offload-write-timeout aof-replication-offset aof-rewrite-incremental-fsync aof-timestamp-enabled
+  auto-aof-rewrite-min-size auto-aof-rewrite-percentage bio-aof-offload-enabled forkless-infrastructure-enabled
+  forkless-policy rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression shutdown-on-sigint
+  shutdown-on-sigterm stop-writes-on-bgsave-error`,
+  // Members replicate by Raft and compare their data, so they stay equal however Redis's replication would be tuned.
+  `dual-channel-replication-enabled lua-replicate-commands primaryauth primaryuser propagation-error-behavior
+  repl-backlog-size repl-backlog-ttl repl-compression repl-compression-max-latency repl-disable-tcp-nodelay
+  repl-diskless-load repl-diskless-sync repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp
+  repl-rdb-channel repl-throttling-enabled replica-full-sync-buffer-limit replica-ignore-disk-write-errors
+  replica-ignore-maxmemory replica-lazy-flush slave-ignore-maxmemory slave-lazy-flush`,
+  // There is no cluster bus: elections and moves of slots lose no write, whatever their timing.
+  `cluster-allow-replica-migration cluster-announce-bus-port cluster-blacklist-ttl cluster-bus-port-protected-mode
+  cluster-config-file cluster-config-save-behavior cluster-link-sendbuf-limit cluster-manual-failover-timeout
+  cluster-message-gossip-perc cluster-migration-barrier cluster-node-timeout cluster-ping-interval cluster-port
+  cluster-replica-validity-factor cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes
+  cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks
+  cluster-slot-migration-sync-buffer-drain-timeout cluster-slot-migration-write-pause-timeout
+  slot-migration-max-failover-repl-bytes`,
+  // Holdfast always does what the stricter value asks for.
+  `extended-redis-compatibility hash-seed latency-tracking sanitize-dump-payload tls-auto-reload-interval`,
+  // These allow or tune something whose use is an error here, or that another directive must first turn on.
+  `array-slice-size array-sparse-kmax array-sparse-kmin backup-sealed-ttl backupdirname enable-module-command
+  enable-protected-configs enable-script-debug hotkeys-sampling-percentage hotkeys-window-seconds
+  lua-enable-deprecated-api lua-enable-insecure-api oom-score-adj-values priority-preemptive-poll-interval-us
+  rdma-bind rdma-completion-vector rdma-rx-size syslog-facility syslog-ident tls-alt-key-file-pass
+  tls-client-key-file-pass vset-force-single-threaded-execution`,
+  // These concern only how redis-server presents and debugs itself.
+  `always-show-logo cluster-announce-human-nodename crash-log-enabled crash-memcheck-enabled debug-context
+  enable-debug-assert ignore-warnings off-cpu-tracking proc-title-template set-proc-title use-exit-on-panic
+  watchdog-period`,
+].flatMap((names) => names.split(/\s+/));
 
 /** Ignored directives whose value is a password. */
 export const IGNORED_SECRETS: ReadonlySet<string> = new Set([
@@ -58,7 +63,7 @@ export const IGNORED_SECRETS: ReadonlySet<string> = new Set([
 ]);
 
 interface Refusal {
-  /** Values that ask for nothing special. */
+  /** Harmless values, in lower case. */
   readonly unless: RegExp;
   readonly why: string;
 }
@@ -73,10 +78,33 @@ const SCRIPT_CACHE: Refusal = {
 };
 const SECOND_CERTIFICATE: Refusal = { unless: /^$/, why: 'a node has one certificate, in tls-cert-file' };
 const TEST_DELAY: Refusal = { unless: /^0$/, why: 'saving and loading cannot be slowed down for tests' };
+const ANNOUNCED_ADDRESS: Refusal = { unless: /^$/, why: 'use cluster-announce-ip' };
+const NO_FAILOVER: Refusal = { unless: /^no$/, why: 'every voter can be elected; leader-priority says which is preferred' };
+const PRIORITY: Refusal = {
+  unless: /^100$/,
+  why: 'every voter can be elected; use leader-priority, where the highest number is preferred',
+};
+const STALE_DATA: Refusal = {
+  unless: /^yes$/,
+  why: 'each connection chooses: its reads can be stale only after READONLY or HOLDFAST READ',
+};
+/** Directives that can promise something about data, clients or security. */
 const REFUSED: Readonly<Record<string, Refusal>> = {
   'bitmap-default-roaring': { unless: /^no$/, why: 'a bitmap is a string, and takes memory up to its highest bit' },
   'client-default-resp': { unless: /^2$/, why: 'a connection starts in RESP2, and HELLO selects the protocol' },
+  'cluster-allow-pubsubshard-when-down': { unless: /^yes$/, why: 'use close-when-unavailable to turn clients away from a node that cannot serve' },
+  'cluster-allow-reads-when-down': {
+    unless: /^no$/,
+    why: 'without a majority, a node answers only connections that have sent READONLY or HOLDFAST READ',
+  },
+  'cluster-announce-client-ipv4': ANNOUNCED_ADDRESS,
+  'cluster-announce-client-ipv6': ANNOUNCED_ADDRESS,
+  'cluster-announce-client-port': { unless: /^0$/, why: 'use cluster-announce-port' },
+  'cluster-announce-client-tls-port': { unless: /^0$/, why: 'use cluster-announce-tls-port' },
+  'cluster-databases': { unless: /^1$/, why: 'cluster mode has only database 0' },
+  'cluster-replica-no-failover': NO_FAILOVER,
   'cluster-replica-priority': { unless: /^0$/, why: 'use leader-priority, where the highest number is preferred' },
+  'cluster-slave-no-failover': NO_FAILOVER,
   'hotkeys-top-k': { unless: /^0$/, why: 'hot keys are tracked only after HOTKEYS START, as in Redis' },
   'import-mode': { unless: /^no$/, why: 'keys always expire' },
   'key-load-delay': TEST_DELAY,
@@ -85,6 +113,7 @@ const REFUSED: Readonly<Record<string, Refusal>> = {
     unless: BUILT_IN_MODULE,
     why: 'only the modules for JSON, search and Bloom filters are built in, and no other can be loaded',
   },
+  'locale-collate': { unless: /^(c|c\.utf-?8|posix)?$/, why: 'SORT and scripts compare strings by their bytes' },
   'maxclients-reserved': { unless: /^0$/, why: 'all clients share maxclients, whatever their address' },
   'maxmemory-eval-scripts': SCRIPT_CACHE,
   'maxmemory-scripts': SCRIPT_CACHE,
@@ -93,7 +122,12 @@ const REFUSED: Readonly<Record<string, Refusal>> = {
   'rdb-key-save-delay': TEST_DELAY,
   'rdma-port': { unless: /^0$/, why: 'clients connect over TCP or a Unix socket' },
   'rename-command': { unless: NEVER, why: 'commands cannot be renamed; restrict them with ACL SETUSER' },
+  'replica-announced': { unless: /^yes$/, why: 'SENTINEL lists every member that has data' },
+  'replica-priority': PRIORITY,
+  'replica-serve-stale-data': STALE_DATA,
   'req-res-logfile': { unless: /^$/, why: 'requests and replies are not written to a file' },
+  'slave-priority': PRIORITY,
+  'slave-serve-stale-data': STALE_DATA,
   'tls-alt-cert-file': SECOND_CERTIFICATE,
   'tls-alt-key-file': SECOND_CERTIFICATE,
   'tls-auth-clients-user': {
@@ -105,6 +139,49 @@ const REFUSED: Readonly<Record<string, Refusal>> = {
   'tls-groups-mode': { unless: /^permissive$/, why: 'a client without a post-quantum key exchange is accepted too' },
   'tls-replication': { unless: /^no$/, why: 'use tls-cluster yes, which covers replication between nodes' },
   unixsocketgroup: { unless: /^$/, why: "the Unix socket has the process's group" },
+};
+
+const CPU_LIST: Refusal = { unless: /^$/, why: 'a node does not bind its threads to processors; use taskset' };
+const CLIENT_CERTIFICATE: Refusal = { unless: /^$/, why: 'a node presents tls-cert-file as a client too' };
+const NO_SUCH_STATISTICS: Refusal = { unless: /^(no|0)$/, why: 'INFO does not have these statistics' };
+const NO_AOF = 'there is no append-only file, and the log is in dir';
+/**
+ * Directives for a node's files, process and diagnostics. A value that has no effect endangers no data, and many stand in
+ * the files of distributions, so it does not keep a node from starting.
+ */
+const REFUSED_AT_RUN_TIME: Readonly<Record<string, Refusal>> = {
+  'aof-rewrite-cpulist': CPU_LIST,
+  aof_rewrite_cpulist: CPU_LIST,
+  appenddirname: { unless: /^appendonlydir$/, why: NO_AOF },
+  appendfilename: { unless: /^appendonly\.aof$/, why: NO_AOF },
+  'bgsave-cpulist': CPU_LIST,
+  bgsave_cpulist: CPU_LIST,
+  'bind-source-addr': { unless: /^$/, why: 'the system chooses the address of outgoing connections' },
+  'bio-cpulist': CPU_LIST,
+  bio_cpulist: CPU_LIST,
+  'cluster-compatibility-sample-ratio': NO_SUCH_STATISTICS,
+  'config-rewrite-source-aware': { unless: /^no$/, why: 'CONFIG REWRITE has only one way to write the file' },
+  dbfilename: { unless: /^dump\.rdb$/, why: 'snapshots go to the object store; use holdfast snapshot export' },
+  'hide-user-data-from-log': { unless: /^no$/, why: 'a log line about lost data may name a key' },
+  'key-memory-histograms': NO_SUCH_STATISTICS,
+  'latency-tracking-info-percentiles': {
+    unless: /^50(\.0+)? 99(\.0+)? 99\.90*$/,
+    why: 'INFO always has the percentiles 50, 99 and 99.9',
+  },
+  'log-timestamp-format': { unless: /^(legacy|iso8601)$/, why: 'log lines have their time in ISO 8601' },
+  'oom-score-adj': { unless: /^no$/, why: 'a node keeps the score that its service manager gives it' },
+  pidfile: { unless: /^$/, why: 'a node stays in the foreground, and writes no such file' },
+  'rdb-del-sync-files': { unless: /^no$/, why: 'a node always has the data on its disk; see disk-encryption' },
+  'server-cpulist': CPU_LIST,
+  server_cpulist: CPU_LIST,
+  'slowlog-entry-max-argc': { unless: /^32$/, why: 'an entry always keeps 32 arguments' },
+  'slowlog-entry-max-string-len': { unless: /^128$/, why: 'an entry always keeps 128 bytes of an argument' },
+  'socket-mark-id': { unless: /^0$/, why: 'sockets get no mark' },
+  'stream-stats': NO_SUCH_STATISTICS,
+  'syslog-enabled': { unless: /^no$/, why: 'log lines go to standard output or to logfile' },
+  'tls-client-cert-file': CLIENT_CERTIFICATE,
+  'tls-client-key-file': CLIENT_CERTIFICATE,
+  'tls-dh-params-file': { unless: /^$/, why: 'the parameters for the key exchange are those of Node.js' },
 };
 
 /**
@@ -126,17 +203,29 @@ const ALSO_TAKEN: Readonly<Partial<Record<DirectiveName, RegExp>>> = {
 export type Fate = { readonly kind: 'passed over' | 'unknown' } | { readonly kind: 'refused'; readonly why: string };
 
 /** Names of Redis's directives that Holdfast lacks, and that a file may have all the same. */
-export const passedOverNames = (): string[] => [...MEANINGLESS, ...Object.keys(REFUSED)];
+export const passedOverNames = (): string[] => [
+  ...ALWAYS_HARMLESS,
+  ...Object.keys(REFUSED),
+  ...Object.keys(REFUSED_AT_RUN_TIME),
+];
 
-export function fateOf(name: string, args: readonly string[]): Fate {
+const KNOWN: ReadonlySet<string> = new Set(passedOverNames());
+
+function fateBy(refusals: Readonly<Record<string, Refusal>>, name: string, args: readonly string[]): Fate {
   const lower = name.toLowerCase();
-  if (MEANINGLESS.has(lower)) return { kind: 'passed over' };
-  const refusal = Object.hasOwn(REFUSED, lower) ? REFUSED[lower] : undefined;
-  if (refusal === undefined) return { kind: 'unknown' };
-  return refusal.unless.test(args.join(' ').toLowerCase())
+  if (!KNOWN.has(lower)) return { kind: 'unknown' };
+  const refusal = refusals[lower];
+  return refusal === undefined || refusal.unless.test(args.join(' ').toLowerCase())
     ? { kind: 'passed over' }
     : { kind: 'refused', why: refusal.why };
 }
+
+/** Judges a directive in a file, the environment or the command line. */
+export const fateOf = (name: string, args: readonly string[]): Fate => fateBy(REFUSED, name, args);
+
+/** Judges a directive in CONFIG SET. */
+export const fateAtRunTime = (name: string, value: string): Fate =>
+  fateBy({ ...REFUSED, ...REFUSED_AT_RUN_TIME }, name, [value]);
 
 /** Returns whether CONFIG GET repeats the value that the configuration gives to an ignored directive. */
 export const isRepeated = (lowerName: string): boolean => lowerName !== 'loadmodule' && !IGNORED_SECRETS.has(lowerName);
@@ -144,3 +233,7 @@ export const isRepeated = (lowerName: string): boolean => lowerName !== 'loadmod
 export function isAlsoTaken(name: DirectiveName, args: readonly string[]): boolean {
   return ALSO_TAKEN[name]?.test(args.join(' ').toLowerCase()) === true;
 }
+
+/** Stock files have `replica-read-only yes`, but a client that sets it expects followers to refuse writes. */
+export const isAlsoTakenAtRunTime = (name: DirectiveName, value: string): boolean =>
+  name !== 'replica-read-only' && isAlsoTaken(name, [value]);
