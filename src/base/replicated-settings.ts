@@ -1,6 +1,6 @@
 // CONFIG parameters that apply reads. They are machine state: only a log record changes them (CONFIG SET becomes one),
-// and they are part of the snapshot and the digest. The configuration file only gives their initial values when a
-// cluster is bootstrapped.
+// and they are part of the snapshot and the digest. The configuration gives their initial values when a cluster is
+// bootstrapped, and a line that is changed later becomes a record too (src/server/config/changed-lines.ts).
 //
 // What must hold:
 // - Every value is an integer within its range, as records, snapshots and the digest store it. Only `reliable-pops` is a

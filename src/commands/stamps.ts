@@ -17,8 +17,11 @@ export const DELETED_BYTES_MAX = 2 * MiB;
 /** Memory of a stamp without its name. */
 const STAMP_BYTES = 200;
 
-export const ITEM_KINDS = ['user', 'library', 'setting', 'definition'] as const;
+/** line: the line for another item in the members' configurations (src/engine/machine/line-edits.ts). */
+export const ITEM_KINDS = ['user', 'library', 'setting', 'definition', 'line'] as const;
 export type ItemKind = (typeof ITEM_KINDS)[number];
+
+export const lineName = (kind: ItemKind, name: string): string => `${kind} ${name}`;
 
 /**
  * origin: the shard whose files gave this one the items that no command has changed, and the time at which that shard
@@ -41,6 +44,8 @@ export interface Stamp {
   readonly isDeleted: boolean;
   /** The change came from another shard, and no client has made it here yet. */
   readonly isTaken: boolean;
+  /** Id of a line's last edit. */
+  readonly edit?: string | undefined;
 }
 
 /** Stamps of one kind by name, in the order of their last change. */
@@ -72,6 +77,7 @@ const noStamps = (): Record<StampKind, KindStamps> => ({
   library: new KindStamps(),
   setting: new KindStamps(),
   definition: new KindStamps(),
+  line: new KindStamps(),
   origin: new KindStamps(),
 });
 
@@ -112,9 +118,13 @@ export class Stamps implements Iterable<Stamp>, MachinePart {
     name: string,
     isDeleted = false,
   ): void {
-    if (old.changesLeaveNoStamps) return;
+    if (!old.changesLeaveNoStamps) this.put({ ...this.next(logTimeMs, kind, name), isDeleted });
+  }
+
+  /** Returns the stamp for a change that this shard makes now. */
+  next(logTimeMs: number, kind: ItemKind, name: string): Stamp {
     const timeMs = Math.max(logTimeMs, (this.find(kind, name)?.timeMs ?? 0) + 1);
-    this.put({ kind, name, timeMs, isDeleted, isTaken: false });
+    return { kind, name, timeMs, isDeleted: false, isTaken: false };
   }
 
   /**
@@ -153,19 +163,20 @@ export class Stamps implements Iterable<Stamp>, MachinePart {
 
   get digestText(): string {
     let text = '';
-    for (const { kind, name, timeMs, isDeleted, isTaken } of this)
-      text += `stamp=${kind},${name},${timeMs},${isDeleted},${isTaken};`;
+    for (const { kind, name, timeMs, isDeleted, isTaken, edit } of this)
+      text += `stamp=${kind},${name},${timeMs},${isDeleted},${isTaken}${edit === undefined ? '' : `,${edit}`};`;
     return text;
   }
 }
 
 function isStamp(value: unknown): value is Stamp {
-  const { kind, name, timeMs, isDeleted, isTaken } = Object(value) as Record<string, unknown>;
+  const { kind, name, timeMs, isDeleted, isTaken, edit = '' } = Object(value) as Record<string, unknown>;
   return (
     STAMP_KINDS.some((known) => known === kind) &&
     typeof name === 'string' &&
     Number.isSafeInteger(timeMs) &&
     typeof isDeleted === 'boolean' &&
-    typeof isTaken === 'boolean'
+    typeof isTaken === 'boolean' &&
+    typeof edit === 'string'
   );
 }

@@ -44,6 +44,7 @@ import { spareBytes } from '../platform/spare-memory.ts';
 import { DiskSpill } from '../platform/spill-file.ts';
 import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
 import { PortEngineLink } from '../platform/thread-link.ts';
+import { ChangedLines } from '../server/config/changed-lines.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { Config } from '../server/config/config.ts';
 import { placementOf } from '../server/config/member-directives.ts';
@@ -235,7 +236,7 @@ export class Node {
     // Members of a new cluster start one after the other: the first must count as started before there is a majority.
     const isAlone = ready.members.length === 1;
     if (!isAlone) notifyServiceManager(this.#logger);
-    announceReadiness(engine, this.#logger, this.#clock, this.#startedMs, () => {
+    announceReadiness(server, this.#logger, this.#clock, this.#startedMs, () => {
       notifyReady();
       if (isAlone) notifyServiceManager(this.#logger);
     });
@@ -367,7 +368,7 @@ export class Node {
     return new Server({
       config,
       table: machine.table,
-      services,
+      services: [...services, (server) => new ChangedLines(server)],
       clock: this.#clock,
       entropy: this.#entropy,
       logger: this.#logger,
@@ -628,7 +629,7 @@ const hasTls = (names: readonly string[]): boolean => names.some((name) => name.
 
 /** Logs one line when the node first serves, for operators and scripts. */
 function announceReadiness(
-  engine: Engine,
+  { engine, options }: Server,
   logger: Logger,
   clock: NodeClock,
   startedMs: number,
@@ -636,7 +637,8 @@ function announceReadiness(
 ): void {
   const check = (): void => {
     const { commitIndex, leader, logVersion, machine } = engine;
-    if (machine.bootstrapped && !logVersion.isBelowFloor && leader !== 0 && machine.appliedIndex >= commitIndex) {
+    const hasData = machine.bootstrapped && !logVersion.isBelowFloor && machine.appliedIndex >= commitIndex;
+    if (hasData && leader !== 0 && options.config.lineKeeper?.isLogging !== true) {
       logger.info(
         {
           ms: Math.round(clock.monotonicMs() - startedMs),

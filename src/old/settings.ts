@@ -36,5 +36,8 @@ export const hasSetting = (version: number, name: string): boolean => version >=
 /** Returns whether `notify-keyspace-events` can hold the letters that Redis 7.0 lacks. */
 export const hasAllEventClasses = (version: number): boolean => version >= 9;
 
+/** Returns whether the log can hold the changed lines of a member's configuration. */
+export const hasLineEdits = (version: number): boolean => version >= 18;
+
 /** Returns whether the setting gets its default when a primary's list of settings leaves it out. */
 export const isImpliedSetting = (name: string): boolean => settingVersion(name) >= 9;

@@ -86,6 +86,10 @@ export interface Service {
   whyNotReady?(): string | undefined;
   /** Returns the other clusters' nodes that are logged in by the previous cluster secret, for the operator. */
   previousSecretUsers?(): readonly string[];
+  /** Returns whether other clusters may have changes of users or settings that have yet to arrive here. */
+  lacksSharedItems?(): boolean;
+  /** Returns alerts about this node that no INFO field shows. Every member is asked. */
+  ownAlerts?(): readonly Alert[];
   readonly protocol?: OtherProtocol | undefined;
   /** Limit for the keys of one database, which evicts only those. */
   readonly memoryLimit?: MemoryLimit;

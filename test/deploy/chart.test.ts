@@ -157,11 +157,11 @@ test('shards divide all slots, and each has the others as seeds', () => {
     );
 });
 
-test('a change of directives restarts the pods, and a change of members, shards or replicated settings does not', () => {
+test('a change of directives restarts the pods, and a change of members or shards does not', () => {
   const template = (values: object): object => new Release(values).one('StatefulSet', 'db-holdfast-s1').spec.template;
   const before = template({ shards: 2 });
   expect(template({ shards: 3, replicas: 5 })).toEqual(before);
-  expect(template({ shards: 2, config: { maxmemory: '1gb' } })).toEqual(before);
+  expect(template({ shards: 2, config: { maxmemory: '1gb' } })).not.toEqual(before);
   expect(template({ shards: 2, config: { hz: 20 } })).not.toEqual(before);
 });
 
@@ -416,7 +416,6 @@ test('values that hardly do what was meant get a warning', () => {
   expect(warnings({ replicas: 2, witness: { enabled: true }, config })).toBeNull();
   expect(warnings({ replicas: 2, config }, '--is-upgrade')).toEqual([
     expect.stringContaining('two replicas without a witness'),
-    expect.stringMatching(/config.maxmemory only applies to a new cluster.* CONFIG SET maxmemory 1gb$/),
   ]);
   const tiered = (tier: object, resources = {}): unknown =>
     warnings({ backup: { url: 's3://bucket' }, tier: { enabled: true, ...tier }, resources });

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { HELM, whyMissing } from '../../scripts/newer-servers.mjs';
 import { loadConfig } from '../../src/node/load-config.ts';
-import { directive, directiveNamesAndAliases } from '../../src/server/config/directives.ts';
+import { directiveNamesAndAliases } from '../../src/server/config/directives.ts';
 import { passedOverNames } from '../../src/server/config/redis-directives.ts';
 import { read, root } from '../docs/markdown.ts';
 import { MemoryFiles } from '../server/memory-files.ts';
@@ -48,7 +48,6 @@ test('the chart knows the current directives', () => {
   const own = [...directiveNamesAndAliases()];
   const lists = {
     known: [...new Set(['include', 'user', ...own.map(([name]) => name), ...passedOverNames()])].sort(),
-    replicated: own.flatMap(([name, canonical]) => (directive(canonical).scope === 'replicated' ? name : [])).sort(),
   };
   const text = `${JSON.stringify(lists, null, 1)}\n`;
   if (process.env['UPDATE_EXAMPLE'] === '1') fs.writeFileSync(path.join(root, file), text);

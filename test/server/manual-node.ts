@@ -286,7 +286,7 @@ export class ManualNode {
   readonly #statusIds: number[] = [];
 
   constructor(...directives: string[]) {
-    const loaded = loadConfig(ManualNode.files ?? new MemoryFiles(), undefined, directives);
+    const loaded = loadConfig(ManualNode.files ?? new MemoryFiles(), ManualNode.file, directives);
     const random = new Prng(1, 2);
     const { hashKey, tier } = ManualNode;
     const definition = defineMachine([...ManualNode.features, { commands: ManualNode.moreCommands }]);
@@ -468,6 +468,8 @@ export class ManualNode {
   static shard: ShardOptions | undefined;
   /** Files of the nodes that are made next; undefined: each begins without any. */
   static files: MemoryFiles | undefined;
+  /** Path of their configuration among those files. */
+  static file: string | undefined;
   /** Options that replace the usual ones, in nodes that are made next. */
   static serverOptions: Partial<ServerOptions> = {};
   /** Theirs. */

@@ -27,7 +27,7 @@ witness:
 shards: 0
 
 # Directives of config/holdfast.conf, such as `maxmemory: 1gb`. A list gives a directive several lines. A change
-# restarts the pods, except that of a replicated setting such as maxmemory: a running cluster takes it only by CONFIG SET.
+# restarts the pods. Removing a replicated setting such as maxmemory does not reset it: give the value that you want.
 config: {}
 
 upgrade:

@@ -22,7 +22,8 @@ import { SEED_MS } from '../../commands/stamps.ts';
 import { settingVersion } from '../../old/settings.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import { PayloadReader, readSettings, readText, type RecordView } from './record-codec.ts';
+import { applyLineEdits } from './line-edits.ts';
+import { lineEditsAt, PayloadReader, readSettings, readText, type RecordView } from './record-codec.ts';
 
 /** Number of expired elements that one record deletes from keys that have not expired themselves. */
 const ELEMENTS_MAX = 4096;
@@ -111,6 +112,8 @@ export function applySettings(context: CommandContext, record: RecordView): void
   const reader = new PayloadReader(record.bytes, record.payload, record.end);
   const settings = readSettings(reader);
   if (settings[0]?.[0] === JOINT_DECISION) return applyJointDecision(context, settings);
+  const edits = lineEditsAt(record, reader.position);
+  if (edits !== undefined) return applyLineEdits(context, settings, edits);
   const isOfOwnBackup = settings.every(([name]) => isBackupSetting(name));
   // The password comes first, since only it can fail alone: a CONFIG SET changes all or nothing.
   if (reader.position < record.end) {

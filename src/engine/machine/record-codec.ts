@@ -30,6 +30,8 @@
 //  setting  u32 count | (u32 length, name, u32 SettingForm, value)…
 //           a value is u53, the absolute value of an integer; from machine version 15 also u32 length, bytes of a text
 //           | from machine version 14, optional: u32 length, hex SHA-256 of the default user's password (empty: none)
+//           | from machine version 18, in its place, if the settings are changed lines: u32 LINE_EDITS | u53 log time of
+//             the node's start | for each setting (u53 LineEdit.sinceMs, u32 length, LineEdit.ids joined by spaces)…
 //  checkpoint  u53 index of the checkpoint before, 0 for none | u32 low | u32 high: machine digest after that entry
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
 //  pops     from machine version 15 on: u32 PopVerdict | u32 count | (u32 node, u32 boot, u32 session, u32 sequence)…
@@ -222,6 +224,43 @@ export const readText = (reader: PayloadReader): string => Buffer.from(reader.vi
 /** Ends a setting record with the hash of the default user's password. */
 export function putPasswordHash(builder: RecordBuilder, hash: string): void {
   putText(builder, hash);
+}
+
+/** Edit of one line in a member's configuration. */
+export interface LineEdit {
+  /** Log time of the member's start before the edit. */
+  readonly sinceMs: number;
+  /** Ids of the member's edits of this line that may be in the log. The last one is this edit's. */
+  readonly ids: readonly string[];
+}
+
+export interface LineEdits {
+  readonly startedMs: number;
+  /** Edits in the order of the record's settings. */
+  readonly edits: readonly LineEdit[];
+}
+
+/** Stands in the place of a hash's length, which is never so high. */
+const LINE_EDITS = 0xffff_ffff;
+
+/** Ends a setting record whose values come from changed lines. */
+export function putLineEdits(builder: RecordBuilder, { startedMs, edits }: LineEdits): void {
+  builder.uint32(LINE_EDITS);
+  builder.uint53(startedMs);
+  for (const { sinceMs, ids } of edits) {
+    builder.uint53(sinceMs);
+    putText(builder, ids.join(' '));
+  }
+}
+
+/** Reads the end of a setting record, from `at` on. Returns undefined if its values do not come from lines. */
+export function lineEditsAt({ bytes, end }: RecordView, at: number): LineEdits | undefined {
+  const reader = new PayloadReader(bytes, at, end);
+  if (at === end || reader.uint32() !== LINE_EDITS) return undefined;
+  const startedMs = reader.uint53();
+  const edits: LineEdit[] = [];
+  while (reader.position < end) edits.push({ sinceMs: reader.uint53(), ids: readText(reader).split(' ') });
+  return { startedMs, edits };
 }
 
 /** Buffers kept for reuse: usually one is at the log while another is filled. */

@@ -35,6 +35,7 @@ export const PARTS = [
   RESTORE,
   'shards.json',
   'profiles.json',
+  'lines.json',
   REPLACED,
 ];
 

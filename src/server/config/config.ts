@@ -2,8 +2,9 @@
 //
 // Invariants:
 // - `values` changes only through `apply`: all local directives of a CONFIG SET or none.
-// - Replicated settings are read from the machine. `values` only seeds them: at bootstrap, or when the log reaches the
-//   machine version that a newer setting needs. Until then, that setting belongs to this node alone.
+// - Replicated settings are read from the machine. `values` seeds them: at bootstrap, or when the log reaches the
+//   machine version that a newer setting needs. Until then, that setting belongs to this node alone. Later, only a
+//   changed line reaches the machine (changed-lines.ts).
 import { must } from '../../base/assert.ts';
 import { errorText } from '../../base/errors.ts';
 import { DESCRIPTORS_KEPT } from '../../base/limits.ts';
@@ -21,13 +22,14 @@ import {
   type JointSettingName,
   type MaxmemoryPolicy,
   type ReplicatedSettingName,
+  type SettingList,
   type SettingValue,
   UNDECIDED,
   YES,
 } from '../../base/replicated-settings.ts';
 import { globMatchText } from '../../commands/common/glob.ts';
 import { oldAt } from '../../old/old.ts';
-import { hasOwnStore, rewriteFile, type ConfigFiles, type LoadedConfig } from './config-file.ts';
+import { hasOwnStore, prepareRewrite, type ConfigFiles, type LoadedConfig } from './config-file.ts';
 import { misleadingPops, type Parsed } from './config-kinds.ts';
 import {
   DIRECTIVE_NAMES,
@@ -58,6 +60,14 @@ export interface ClusterSettings {
   readonly version: number;
 }
 
+/** Keeps the note of the replicated settings that this node's configuration gives (changed-lines.ts). */
+export interface LineKeeper {
+  /** True until the lines that were changed before this start are judged, or a try to log them has failed. */
+  readonly isLogging: boolean;
+  /** Calls `write`, after which the configuration gives these settings. Throws if the file was not written. */
+  rewrite(settings: SettingList, write: () => void): void;
+}
+
 const IMMUTABLE = "can't set immutable config";
 /** Fixed directives that Redis refuses to change with the same words. */
 const IMMUTABLE_IN_REDIS: ReadonlySet<DirectiveName> = new Set(['daemonize', 'replicaof', 'supervised']);
@@ -70,6 +80,10 @@ function settingOf(name: ReplicatedSettingName, value: SettingValue | boolean): 
   if (isTextSetting(name)) return Buffer.from(value).toString('latin1');
   return must(REPLICATED_SETTING_KEYWORDS[name], `${name} has words`).indexOf(value);
 }
+
+/** Returns the replicated settings that a configuration names. */
+const settingsIn = ({ values, sources }: Pick<LoadedConfig, 'values' | 'sources'>): SettingList =>
+  REPLICATED_SETTING_NAMES.filter((name) => sources.has(name)).map((name) => [name, settingOf(name, values[name])]);
 
 /** These settings have no effect on one node alone, so an older log refuses them. */
 const NEVER_LOCAL = [
@@ -103,6 +117,10 @@ export class Config {
   readonly #cluster: () => ClusterSettings;
   /** Directives set in the file, the environment or the command line. */
   readonly #given: ReadonlySet<DirectiveName>;
+  /** Replicated settings among them, with their values at the start. */
+  readonly givenSettings: SettingList;
+  readonly #aboveFile: ReadonlySet<string>;
+  lineKeeper: LineKeeper | undefined;
   /** Values that the environment gave, as CONFIG GET shows them. */
   readonly #ofEnvironment: ReadonlyMap<DirectiveName, string>;
   readonly #listeners: ConfigListener[] = [];
@@ -131,6 +149,8 @@ export class Config {
     this.files = files;
     this.users = loaded.users;
     this.#given = new Set(loaded.sources.keys());
+    this.givenSettings = settingsIn(loaded);
+    this.#aboveFile = loaded.aboveFile;
     this.#ofEnvironment = new Map(
       [...loaded.ofEnvironment].map((name) => [name, directive(name).format(loaded.values[name])]),
     );
@@ -379,12 +399,18 @@ export class Config {
         .filter(([name, given]) => directive(name).format(this.#current(name)) === given)
         .map(([name]) => name);
       if (keepsPassword) untouched.push('requirepass');
-      rewriteFile(
+      const rewrite = prepareRewrite(
         this.files,
         this.#file,
         (name) => (name === 'log-disk-bytes-max' && isFollowed ? directive(name).defaultValue : this.#current(name)),
         new Set(untouched),
       );
+      const settings = [
+        ...settingsIn(rewrite).filter(([name]) => !this.#aboveFile.has(name)),
+        ...this.givenSettings.filter(([name]) => this.#aboveFile.has(name)),
+      ];
+      if (this.lineKeeper === undefined) rewrite.write();
+      else this.lineKeeper.rewrite(settings, rewrite.write);
       if (!keepsPassword && !this.#ofEnvironment.has('requirepass')) this.#startingPassword = this.#values.requirepass;
       return undefined;
     } catch (thrown) {
@@ -408,8 +434,7 @@ export function exampleConfig(): string {
     ['memory', 'Memory and expiry'],
     [
       'encodings',
-      'Replicated settings. These values initialise a new cluster; after that, CONFIG SET changes them on all ' +
-        'nodes at once.',
+      'Replicated settings. CONFIG SET changes them on all nodes at once, and so does a restart with a changed line.',
     ],
     ['operation', 'Operation'],
     [

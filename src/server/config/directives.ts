@@ -5,8 +5,8 @@
 // - A value always comes from `parse`, and parse(format(value)) returns it again.
 // - A `fixed` directive can be chosen in Redis but not in Holdfast. It reports the true value; setting another one is
 //   an error that says why.
-// - A `replicated` directive is machine state (src/base/replicated-settings.ts): its value here only seeds a new
-//   cluster.
+// - A `replicated` directive is machine state (src/base/replicated-settings.ts): its value here seeds a new
+//   cluster, and is logged when it has changed (changed-lines.ts).
 import { featureDirectives } from '../../features/all-directives.ts';
 import type { BufferLimits, Directive, Mistake, Peer, ValuesOf } from './config-kinds.ts';
 import { clientPortOf, coreDirectives, peerPortOf } from './core-directives.ts';

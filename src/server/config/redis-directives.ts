@@ -79,7 +79,10 @@ const SCRIPT_CACHE: Refusal = {
 const SECOND_CERTIFICATE: Refusal = { unless: /^$/, why: 'a node has one certificate, in tls-cert-file' };
 const TEST_DELAY: Refusal = { unless: /^0$/, why: 'saving and loading cannot be slowed down for tests' };
 const ANNOUNCED_ADDRESS: Refusal = { unless: /^$/, why: 'use cluster-announce-ip' };
-const NO_FAILOVER: Refusal = { unless: /^no$/, why: 'every voter can be elected; leader-priority says which is preferred' };
+const NO_FAILOVER: Refusal = {
+  unless: /^no$/,
+  why: 'every voter can be elected; leader-priority says which is preferred',
+};
 const PRIORITY: Refusal = {
   unless: /^100$/,
   why: 'every voter can be elected; use leader-priority, where the highest number is preferred',
@@ -92,7 +95,10 @@ const STALE_DATA: Refusal = {
 const REFUSED: Readonly<Record<string, Refusal>> = {
   'bitmap-default-roaring': { unless: /^no$/, why: 'a bitmap is a string, and takes memory up to its highest bit' },
   'client-default-resp': { unless: /^2$/, why: 'a connection starts in RESP2, and HELLO selects the protocol' },
-  'cluster-allow-pubsubshard-when-down': { unless: /^yes$/, why: 'use close-when-unavailable to turn clients away from a node that cannot serve' },
+  'cluster-allow-pubsubshard-when-down': {
+    unless: /^yes$/,
+    why: 'use close-when-unavailable to turn clients away from a node that cannot serve',
+  },
   'cluster-allow-reads-when-down': {
     unless: /^no$/,
     why: 'without a majority, a node answers only connections that have sent READONLY or HOLDFAST READ',

@@ -165,6 +165,7 @@ export class RunningConfig implements ConfigApi {
     const { engine, options } = this.#server;
     const { machine } = engine;
     if (engine.loading || engine.leader === 0 || machine.isOpen || machine.version === this.#overruledReported) return;
+    if (options.config.lineKeeper?.isLogging === true) return;
     this.#overruledReported = machine.version;
     for (const fields of options.config.overruled())
       options.logger.warn(

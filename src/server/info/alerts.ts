@@ -128,7 +128,7 @@ export class Alerts implements AlertsApi {
         text: `The syncs of ${name} take ${health.syncMs} ms`,
         advice: 'Find out what keeps its disk busy, or use a faster one',
       });
-    return alerts;
+    return [...alerts, ...server.services.flatMap((service) => service.ownAlerts?.() ?? [])];
   }
 
   #merged({ answers }: Outcome<readonly Alert[]>): Alert[] {

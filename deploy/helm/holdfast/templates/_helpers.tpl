@@ -104,19 +104,6 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{ get .Values.config "memcached-port" | default 11211 | int }}
 {{- end }}
 
-{{/*
-The lines of holdfast.conf that have replicated settings, or the others. Takes root and replicated. A running cluster
-reads only the others, so only they restart the pods.
-*/}}
-{{- define "holdfast.confLines" -}}
-{{- $names := (.root.Files.Get "files/directives.json" | fromJson).replicated -}}
-{{- $lines := list -}}
-{{- range include "holdfast.conf" .root | splitList "\n" -}}
-{{- if eq (has (splitList " " . | first | lower) $names) $.replicated }}{{ $lines = append $lines . }}{{ end -}}
-{{- end -}}
-{{- join "\n" $lines -}}
-{{- end }}
-
 {{/* The volume of a tier. A claim that belongs to the pod can be added by an upgrade, unlike a StatefulSet's. */}}
 {{- define "holdfast.tierVolume" -}}
 - name: tier
@@ -161,15 +148,6 @@ WARNING: the tier may fill its machine's disk until the kubelet evicts other pod
 {{- end }}
 {{- if not (include "holdfast.dataResources" (list . .Values.resources) | contains "ephemeral-storage:") }}
 WARNING: the scheduler does not know that the tier needs its machine's disk. Set tier.ephemeralStorage, such as {{ .Values.tier.size }}, or tier.storageClass.
-{{- end }}
-{{- end }}
-{{- if .Release.IsUpgrade }}
-{{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.name" .)).data | default dict }}
-{{- $before := get $installed "holdfast.conf" | splitList "\n" }}
-{{- range include "holdfast.confLines" (dict "root" . "replicated" true) | splitList "\n" | compact }}
-{{- if not (has . $before) }}
-WARNING: config.{{ splitList " " . | first }} only applies to a new cluster. To change the running one, send it: CONFIG SET {{ . }}
-{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

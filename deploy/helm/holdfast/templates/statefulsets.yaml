@@ -24,7 +24,7 @@ spec:
     metadata:
       labels: {{- merge (dict) $selector $.Values.podLabels $.Values.commonLabels | toYaml | nindent 8 }}
       annotations:
-        checksum/config: {{ include "holdfast.confLines" (dict "root" $ "replicated" false) | sha256sum | quote }}
+        checksum/config: {{ include "holdfast.conf" $ | sha256sum | quote }}
         {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: {{ $name }}

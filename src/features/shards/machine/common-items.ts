@@ -22,18 +22,23 @@ import { LibraryError } from '../../../commands/scripting/functions.ts';
 import { functionsOf } from '../../../commands/scripting/scripts.ts';
 import type { Scripting } from '../../../commands/scripting/state.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
-import { ITEM_KINDS, type ItemKind } from '../../../commands/stamps.ts';
+import { ITEM_KINDS, type ItemKind, type Stamps } from '../../../commands/stamps.ts';
+import { hasLineEdits } from '../../../old/settings.ts';
 
 export interface ItemState {
   readonly users: Users;
   readonly scripting: Scripting;
   readonly settings: ReplicatedSettings;
   readonly definitions: Definitions;
+  readonly stamps: Stamps;
   readonly version: number;
 }
 
 /** Returns the names of the items that exist. */
-export function itemNames({ users, scripting, definitions, version }: ItemState, kind: ItemKind): readonly string[] {
+export function itemNames(
+  { users, scripting, definitions, stamps, version }: ItemState,
+  kind: ItemKind,
+): readonly string[] {
   switch (kind) {
     case 'user':
       return users.setNames;
@@ -43,10 +48,15 @@ export function itemNames({ users, scripting, definitions, version }: ItemState,
       return settingNamesAt(version);
     case 'definition':
       return [...definitions.texts.keys()];
+    case 'line':
+      return [...stamps].flatMap((stamp) => (stamp.kind === 'line' ? stamp.name : []));
   }
 }
 
-/** Returns a user's rules, a library's source, a setting's value or a definition; undefined if there is no such item. */
+/**
+ * Returns a user's rules, a library's source, a setting's value, a definition, or the id of a line's last edit; undefined
+ * if there is no such item.
+ */
 export function itemText(state: ItemState, kind: ItemKind, name: string): string | undefined {
   const { users, scripting, settings, version } = state;
   switch (kind) {
@@ -60,6 +70,8 @@ export function itemText(state: ItemState, kind: ItemKind, name: string): string
       return isSettingAt(version, name) ? String(settings[name]) : undefined;
     case 'definition':
       return state.definitions.texts.get(name);
+    case 'line':
+      return state.stamps.find(kind, name)?.edit;
   }
 }
 
@@ -106,6 +118,9 @@ function put(
     }
     case 'definition':
       return void state.definitions.put(name, text);
+    case 'line':
+      // Its stamp has the text.
+      return undefined;
   }
 }
 
@@ -124,8 +139,8 @@ function take(context: CommandContext): void {
   if (refusal !== undefined) return reply.error(refusal);
   if (args.latin1(2) === 'origin' && !old.shardTakesNoOrigin) return takeOrigin(context);
   const kind = ITEM_KINDS.find((known) => known === args.latin1(2));
-  const isKnown = kind !== undefined && !(kind === 'definition' && old.shardTakesNoDefinitions);
-  if (!isKnown || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
+  const isTooNew = kind === 'line' ? !hasLineEdits(old.version) : kind === 'definition' && old.shardTakesNoDefinitions;
+  if (kind === undefined || isTooNew || args.count < 6 || args.count > 7) return reply.error(Errors.syntax);
   const [name, replacedMs, timeMs] = [args.latin1(3), args.integer(4), args.integer(5)];
   if (!(timeMs >= replacedMs)) return reply.error(Errors.notInteger);
   const known = stamps.find(kind, name);
@@ -135,13 +150,15 @@ function take(context: CommandContext): void {
     scripting: must(context.scripting),
     settings,
     definitions: context.parts.get(DEFINITIONS),
+    stamps,
     version: context.old.version,
   };
   const text = args.count === 7 ? args.latin1(6) : undefined;
   const isSame = itemText(state, kind, name) === text;
   const error = isSame ? undefined : put(context, state, kind, name, text);
+  const isTaken = !isSame || (known?.isTaken ?? true);
   if (error === undefined)
-    stamps.put({ kind, name, timeMs, isDeleted: text === undefined, isTaken: !isSame || (known?.isTaken ?? true) });
+    stamps.put({ kind, name, timeMs, isDeleted: text === undefined, isTaken, ...(kind === 'line' && { edit: text }) });
   replyOutcome(reply, error);
 }
 

@@ -125,6 +125,13 @@ export class CommonItems {
     return this.#current.digest;
   }
 
+  /** True once every other shard has answered, and has the same items as this node. */
+  get isLevel(): boolean {
+    const others = this.#others;
+    const isEqual = ({ name, items }: Report): boolean => others.isLed(name) && items === this.digest;
+    return others.names() !== undefined && others.reports.every(isEqual);
+  }
+
   /** Present versions of the definitions, with the deleted ones. */
   get definitions(): readonly Version[] {
     return this.#current.lines.filter(isVersion).filter(([kind]) => kind === 'definition');

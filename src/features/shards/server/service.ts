@@ -18,6 +18,7 @@ export function start(server: ServerHost, given?: ShardOptions): Service {
     published: (channel, message) => links?.publications.add(channel, message),
     tick: (nowMs) => node.tick(nowMs),
     stop: () => keeper?.stop(),
+    lacksSharedItems: () => links?.items.isLevel === false,
     previousSecretUsers: () => {
       const sessions = links?.others.logins.byPreviousSecret(server.sessions.values()) ?? [];
       return sessions.map(({ socket }) => `shard@${socket.remoteAddr.slice(0, socket.remoteAddr.lastIndexOf(':'))}`);

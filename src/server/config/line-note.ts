@@ -1,0 +1,101 @@
+// Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
+// it changes. It is the file `lines.json` in the data directory:
+//   {cluster, version, sinceMs, lines: {"setting maxmemory": {value, sinceMs, edits?, former?, isOverruled?}}}
+// A line's name is the kind and the name of its item (src/commands/stamps.ts).
+//
+// Valid: the fields have their types. A note of another cluster counts as none.
+import { isCount, isRecord } from '../../base/checks.ts';
+import { OperationalError } from '../../base/errors.ts';
+
+export const NOTE_FILE = 'lines.json';
+
+export type LineValue = number | string;
+/** Values of a configuration, by the names of their lines. */
+export type Lines = ReadonlyMap<string, LineValue>;
+
+export interface NotedLine {
+  readonly value: LineValue;
+  /** Log time after which another member's edit makes an edit of this line late. */
+  readonly sinceMs: number;
+  /**
+   * Ids of the edits that may or may not be in the log; the last is the one of `value`. Absent if there is nothing to
+   * log.
+   */
+  readonly edits?: readonly string[] | undefined;
+  /** Value that the file still has if a crash has interrupted CONFIG REWRITE. */
+  readonly former?: LineValue | undefined;
+  /** True if the line was edited, and the cluster has had another value ever since. */
+  readonly isOverruled?: boolean | undefined;
+}
+
+export interface Note {
+  readonly cluster: string;
+  /** Machine version of the log. Lines of items that came later may be missing, and so count as unchanged. */
+  readonly version: number;
+  /** Log time of the node's last start, for lines that are added. */
+  readonly sinceMs: number;
+  readonly lines: Readonly<Record<string, NotedLine>>;
+}
+
+const linesOf = (lines: Lines, noted: (name: string, value: LineValue) => NotedLine): Note['lines'] =>
+  Object.fromEntries(Array.from(lines, ([name, value]) => [name, noted(name, value)]));
+
+/** Returns a note in which no line has changed. */
+export const firstNote = (cluster: string, lines: Lines): Note => ({
+  cluster,
+  version: 0,
+  sinceMs: 0,
+  lines: linesOf(lines, (_, value) => ({ value, sinceMs: 0 })),
+});
+
+/**
+ * Returns the note for a start with these lines, in which each changed or added one has a new edit. `isCovered` says
+ * whether the old note would have the line if it had been given.
+ */
+export function editedNote(note: Note, lines: Lines, isCovered: (name: string) => boolean, newId: () => string): Note {
+  const noted = (name: string, value: LineValue): NotedLine => {
+    const before = note.lines[name];
+    const sinceMs = before?.sinceMs ?? note.sinceMs;
+    if (!isCovered(name) || value === before?.former) return { value, sinceMs };
+    if (value === before?.value) return { ...before, former: undefined };
+    return { value, sinceMs, edits: [...(before?.edits ?? []), newId()] };
+  };
+  return { ...note, lines: linesOf(lines, noted) };
+}
+
+/** Returns the note of a node that has started at this log time. Edits are still judged by the start before. */
+export function startedNote(note: Note, version: number, startedMs: number): Note {
+  const started = (line: NotedLine): NotedLine =>
+    line.edits === undefined ? { ...line, sinceMs: Math.max(line.sinceMs, startedMs) } : line;
+  const lines = Object.fromEntries(Object.entries(note.lines).map(([name, line]) => [name, started(line)]));
+  return { ...note, version, sinceMs: startedMs, lines };
+}
+
+/** Returns the note for the lines that CONFIG REWRITE leaves. While it `isWriting`, the old lines are no edits either. */
+export function rewrittenNote(note: Note, lines: Lines, isWriting: boolean): Note {
+  const noted = (name: string, value: LineValue): NotedLine => {
+    const before = note.lines[name];
+    if (value === before?.value) return before;
+    return { value, sinceMs: before?.sinceMs ?? note.sinceMs, former: isWriting ? before?.value : undefined };
+  };
+  return { ...note, lines: linesOf(lines, noted) };
+}
+
+/** Throws if the text is malformed. */
+export function parseNote(text: string): Note {
+  const value: unknown = JSON.parse(text);
+  if (isNote(value)) return value;
+  throw new OperationalError('DATA_DIR', 'this is no valid note of lines');
+}
+
+function isNote(value: unknown): value is Note {
+  const { cluster, version, sinceMs, lines } = Object(value) as Record<string, unknown>;
+  const hasLines = isRecord(lines) && Object.values(lines).every(isNotedLine);
+  return typeof cluster === 'string' && isCount(version) && isCount(sinceMs) && hasLines;
+}
+
+function isNotedLine(line: unknown): line is NotedLine {
+  const { value, sinceMs, edits = [''] } = Object(line) as Record<string, unknown>;
+  const hasIds = Array.isArray(edits) && edits.length > 0 && edits.every((id) => typeof id === 'string');
+  return (typeof value === 'string' || Number.isSafeInteger(value)) && isCount(sinceMs) && hasIds;
+}
