@@ -61,9 +61,6 @@ const registeredName = (node: number): string => `pin:${node}`;
 const registeredAtName = (node: number): string => `pinned-at:${node}`;
 const PENDING = 'pending-directories';
 const GAP = 'directories-gap';
-/** Builds that say 0.1.0 keep only each member's newest entry, here, and keep it even if the log overwrites the entry. */
-const loggedName = (node: number): string => `logged:${node}`;
-const loggedAtName = (node: number): string => `logged-at:${node}`;
 
 export type MemberLookup = Pick<PeerAddresses, 'all' | 'find' | 'isRemoved' | 'newest'>;
 
@@ -117,10 +114,12 @@ export class Incarnations {
   #loadPending(): void {
     const { store, addresses } = this.#options;
     const listed = this.#stored(PENDING);
-    const stored = [
-      ...(JSON.parse(listed ?? '[]') as Naming[]),
-      ...addresses.all.flatMap(({ id }) => this.#storedNaming(id, loggedName(id), loggedAtName(id)) ?? []),
-    ].filter(({ node, index }) => index > this.registeredAt(node));
+    // The first builds kept only each member's newest entry, and kept it even if the log overwrote the entry.
+    const stored = (
+      listed === undefined
+        ? addresses.all.flatMap(({ id }) => this.#storedNaming(id, `logged:${id}`, `logged-at:${id}`) ?? [])
+        : (JSON.parse(listed) as Naming[])
+    ).filter(({ node, index }) => index > this.registeredAt(node));
     // An older release forgets an entry when a second one names the same member, and registers it only when it is applied.
     const hidden = listed === undefined ? stored.map(({ node }) => this.registeredAt(node)) : [];
     const found = this.#namingsAfter(least([store.hardState.commit, ...hidden]));
@@ -182,16 +181,9 @@ export class Incarnations {
     return this.#registrationOf(node)?.index ?? 0;
   }
 
-  #newest(node: number): Naming | undefined {
-    return (
-      this.#pending.findLast((naming) => naming.node === node) ??
-      (this.registeredAt(node) > 0 ? this.#registrationOf(node) : undefined)
-    );
-  }
-
   /** Returns the incarnation in the member's newest entry, committed or not; undefined if no entry names it. */
   logged(node: number): string | undefined {
-    return this.#newest(node)?.incarnation;
+    return this.#pendingOf(node).at(-1) ?? (this.registeredAt(node) > 0 ? this.registered(node) : undefined);
   }
 
   #pendingOf(node: number): string[] {
@@ -269,15 +261,9 @@ export class Incarnations {
   }
 
   #setPending(namings: readonly Naming[]): void {
-    const nodes = new Set([...this.#pending, ...namings].map(({ node }) => node));
+    const mayChange = this.#pending.length + namings.length > 0;
     this.#pending = namings.filter(({ node, index }) => index > this.registeredAt(node));
-    if (nodes.size > 0) this.#store(PENDING, JSON.stringify(this.#pending));
-    for (const node of nodes) {
-      const newest = this.#newest(node);
-      if (newest === undefined) continue;
-      this.#store(loggedName(node), newest.incarnation);
-      this.#store(loggedAtName(node), newest.index);
-    }
+    if (mayChange) this.#store(PENDING, JSON.stringify(this.#pending));
   }
 
   /** Records that the log, as `appended` has shown it, is committed up to `commit`. Returns true if a registration moved. */

@@ -249,12 +249,6 @@ describe('[pending-stored] entries that are not known to be committed', () => {
     expect([node.meet(3, NEW)?.code, node.consensus.raft.isMuted(3)]).toEqual(['other-directory', false]);
   });
 
-  test('are stored as earlier releases read them too', () => {
-    const { store } = following([replacing(3, NEW, 2), replacing(2, NEWER, 3)]);
-    const stored = ['logged:3', 'logged-at:3', 'logged:2'].map((name) => Buffer.from(store.meta(name)!).toString());
-    expect(stored).toEqual([NEW, '2', NEWER]);
-  });
-
   test.each([
     ['the first entry of the log', 1],
     ['the last entry of the log', 2],

@@ -5,6 +5,7 @@
 import { type Configuration, isMemberOf } from '../../../src/base/configuration.ts';
 import type { Inquiry, NodeAddress, InquiryAnswer } from '../../../src/base/inquiry.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import type { Naming } from '../../../src/log/consensus/incarnations.ts';
 import { descentOf } from '../../../src/log/founding/descent.ts';
 import type { NewMember } from '../../../src/log/founding/start-options.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
@@ -523,8 +524,13 @@ export class FoundingSimulator {
     const own = this.present.filter(({ directory }) => directory?.clusterId === clusterId);
     const isReplaced = (id: number, incarnation: string | undefined): boolean =>
       own.some(({ directory }) => {
-        const logged = directory!.disk.durable.meta.get(`logged:${id}`);
-        return logged !== undefined && new TextDecoder().decode(logged) !== incarnation;
+        const { meta } = directory!.disk.durable;
+        const stored = (name: string): string => new TextDecoder().decode(meta.get(name));
+        const pending = (JSON.parse(stored('pending-directories') || '[]') as Naming[]).findLast(
+          ({ node }) => node === id,
+        );
+        const logged = pending?.incarnation ?? (meta.has(`pinned-at:${id}`) ? stored(`pin:${id}`) : undefined);
+        return logged !== undefined && logged !== incarnation;
       });
     const votes = (id: number): boolean =>
       own.some(
