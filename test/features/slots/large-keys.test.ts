@@ -113,6 +113,16 @@ test('the receiver waits while the source cuts a large value', () => {
   expect(waited).toEqual([true, false]);
 });
 
+test('a source reports an error whose code it does not know, whatever the sentence', () => {
+  const error = 'ERR [of-a-later-release] ERR syntax error';
+  const shards = moving();
+  const ownership = ownershipOf(shards.node('from').machine);
+  shards.runUntil(() => shards.sent[0]?.args.includes('LARGE') === true);
+  shards.sent.shift()!.done(`-${error}`);
+  shards.runUntil(() => ownership.fault !== undefined);
+  expect(ownership.fault).toBe(`shard to: ${error}`);
+});
+
 test('a receiver sends a code with a step that it cannot read, and with its refusal of a second source', () => {
   const shards = new ManualShards({ from: '0-8191', other: '8192-16383', to: '' });
   for (const source of ['from', 'other']) shards.ask(source, `SET ${source === 'from' ? 'b' : 'a'} 1`);

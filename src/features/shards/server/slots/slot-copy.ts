@@ -84,7 +84,7 @@ export class SlotCopy implements KeyChanges {
   end(): void {
     this.#large.close();
     this.#keyspace.listen(this.#changeListener, false);
-    if (this.#effects.has(this.#large)) this.#effects.remove(this.#large);
+    if (this.#usesParts) this.#effects.remove(this.#large);
   }
 
   /** Set once changes may have been missed: the steps so far must not be opened. */
@@ -160,17 +160,16 @@ export class SlotCopy implements KeyChanges {
   }
 
   /** A small value counts too if a file of keys would change it: large keys keep their form. */
-  #isLarge(key: Handle): boolean {
-    return this.#keyspace.memoryUsage(key) > this.#size.bytes || hasMinusZero(this.#keyspace, key);
+  #isLarge(key: Handle, bytes = this.#keyspace.memoryUsage(key)): boolean {
+    return bytes > this.#size.bytes || hasMinusZero(this.#keyspace, key);
   }
 
   #add(file: KeyFileWriter, key: Handle): void {
-    if (!this.#usesParts && !this.#isLarge(key)) return file.add(key);
-    const text = this.#keyspace.keyText(key);
-    if (this.#large.has(text)) return;
-    if (!this.#isLarge(key)) return file.add(key);
+    if (this.#usesParts && this.#large.has(this.#keyspace.keyText(key))) return;
+    const bytes = this.#keyspace.memoryUsage(key);
+    if (!this.#isLarge(key, bytes)) return file.add(key);
     this.#effects.add(this.#large, this.#keyspace);
-    this.#large.choose(text, this.#keyspace.memoryUsage(key));
+    this.#large.choose(this.#keyspace.keyText(key), bytes);
   }
 
   /** Returns the next ids of HOLDFAST ONCE. */
