@@ -85,12 +85,12 @@ const rejoining = (member: string): Alert => ({
   advice: 'Keep the other members running; if this lasts, check its disk',
 });
 
-function serviceRules(node: string, { text }: Fields, waitsForStore: boolean): Rule[] {
+function serviceRules(node: string, { text, number }: Fields, waitsForStore: boolean): Rule[] {
   const isOut = text('raft_dropped_out') === '1';
   const isHeld = text('raft_held_at') !== '';
   const isLoading = text('loading') === '1' && !isOut && !isHeld && !waitsForStore;
-  // A node that has a leader and waits for nothing else has only one reason left.
-  const isUnraised = isLoading && text('raft_leader_id') !== '' && text('waiting_reason') !== '';
+  const isWaiting = isLoading && text('raft_leader_id') !== '' && text('waiting_reason') !== '';
+  const isUnraised = isWaiting && isBelowFloor(number('machine_version'));
   return [
     [
       text('aof_last_write_status') === 'err',

@@ -80,6 +80,7 @@ test.each<[object, string, RegExp]>([
     'critical below-floor n1',
     /serves no data: too old/,
   ],
+  [{ loading: 1, waiting_reason: 'no snapshot', machine_version: MACHINE_VERSION }, 'warning loading n1', /loading/],
   [{ machine_version: MACHINE_VERSION, machine_version_held_by: 'n2' }, 'warning upgrade-held', /taken back/],
   [{ machine_version: MACHINE_VERSION, machine_version_waits_for: 'n2' }, 'warning upgrade-unfinished', /waits for n2/],
 ])('%j is the alert %s', (fields, expected, text) => {
