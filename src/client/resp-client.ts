@@ -71,6 +71,7 @@ export class CommandRefused extends OperationalError {
 
 export class RespClient {
   readonly address: string;
+  readonly host: string;
   /** The server has accepted the login. */
   isLoggedIn = false;
   readonly #socket: net.Socket;
@@ -84,9 +85,10 @@ export class RespClient {
   /** Longest silence while a reply is due, if the connection may lie idle. */
   #replyMsMax: number | undefined;
 
-  private constructor(socket: net.Socket, address: string) {
+  private constructor(socket: net.Socket, address: string, host: string) {
     this.#socket = socket;
     this.address = address;
+    this.host = host;
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#data(chunk));
     socket.on('error', (error) => this.#end(errorText(error)));
@@ -122,7 +124,7 @@ export class RespClient {
       });
     });
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    const client = new RespClient(socket, address);
+    const client = new RespClient(socket, address, host);
     const password = passwordOf(to);
     if (password === '' && user === undefined) return client;
     // A stopped process accepts connections but never answers.

@@ -24,13 +24,16 @@ export async function takeOnlyTarget(args: string[], verb: string): Promise<Resp
 
 /** Returns the report of the node's own cluster, which may not serve as its shard, and then those of the others. */
 export async function askReports(target: RespAddress): Promise<ShardReport[]> {
-  const ask = (client: RespClient): Promise<string> => client.askText('HOLDFAST', 'SHARDS');
-  const json = await RespClient.during(target, ANSWER_MS_MAX, ask).catch((thrown: unknown) => {
+  const ask = async (client: RespClient): Promise<ShardReport[]> => {
+    client.limitSilence(ANSWER_MS_MAX);
+    const reports = parseReports(await client.askText('HOLDFAST', 'SHARDS'), client.address);
+    return reports.map((report) => seenAt(report, client.host));
+  };
+  return RespClient.during(target, ANSWER_MS_MAX, ask).catch((thrown: unknown) => {
     // A member that serves no data knows no other shard, but its leader may.
     if (thrown instanceof CommandRefused && thrown.reply.startsWith('LOADING ')) return atLeader(target, ask);
     throw thrown;
   });
-  return parseReports(json, `${target.host}:${target.port}`).map((report) => seenAt(report, target.host));
 }
 
 /** Returns the reports of all shards, sorted by name. A shard that does not answer has no leader. */
