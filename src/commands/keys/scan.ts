@@ -7,7 +7,7 @@
 // that exists all the time is returned. It is, because an unvisited element never moves above the cursor: a removal
 // moves the last element into the hole, and if that one is unvisited, the whole order is below the cursor, and so is
 // the hole.
-import { type Old } from '../../old/old.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';

@@ -139,10 +139,8 @@ export class CommandGate {
     const { engine, group, table, topology } = this.#server;
     const elsewhere = topology.clusterEnabled ? otherDatabaseError(spec, args, engine.machine.settings) : undefined;
     if (elsewhere !== undefined) return elsewhere;
-    if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec)) return this.#loadingError;
     const isLater = table.isLater(spec, engine.machine.old);
-    // A node without data, or with old ones, cannot log a write, and does not know the version that its log will have.
-    if (isBelowFloor(engine.machine.version) && (isLater || spec.class === 'write')) return this.#loadingError;
+    if ((engine.loading || group.poison.isStopped) && !this.#runsWhileLoading(spec, isLater)) return this.#loadingError;
     if (!isLater) return undefined;
     const name = table.fullName(spec);
     return engine.logVersion.refusal(commandVersion(name, spec.class === 'write'), name);
@@ -164,8 +162,11 @@ export class CommandGate {
    * Refuses publications while loading: this node doesn't know yet which members it reaches, and their subscribers
    * would miss them.
    */
-  #runsWhileLoading({ flags }: CommandSpec): boolean {
-    return flags.includes('loading') && (!flags.includes('may_replicate') || this.#server.group.others.length === 0);
+  #runsWhileLoading({ flags, class: kind }: CommandSpec, isLater: boolean): boolean {
+    const { engine, group } = this.#server;
+    // A node without data, or with old ones, cannot log a write, and does not know the version that its log will have.
+    if (isBelowFloor(engine.machine.version) && (isLater || kind === 'write')) return false;
+    return flags.includes('loading') && (!flags.includes('may_replicate') || group.others.length === 0);
   }
 
   get #loadingError(): string {
