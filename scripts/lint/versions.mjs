@@ -24,7 +24,9 @@ function isTakenFromOwner(node, sourceCode) {
 
 /** @type {(node: Node, sourceCode: SourceCode) => boolean} */
 function isVersion(node, sourceCode) {
-  if (node.type === 'ChainExpression') return isVersion(node.expression, sourceCode);
+  // ESTree's types lack TypeScript's `version!`.
+  if (['ChainExpression', 'TSNonNullExpression'].includes(node.type))
+    return isVersion(/** @type {import('estree').ChainExpression} */ (node).expression, sourceCode);
   if (node.type === 'LogicalExpression') return isVersion(node.left, sourceCode);
   if (node.type === 'CallExpression') return isVersion(node.callee, sourceCode);
   const named = node.type === 'MemberExpression' ? node.property : node;

@@ -14,7 +14,7 @@ class Shard {
   fault: string | undefined;
   doubt: UnconfirmedSlots<string> | undefined;
   claimed: string | undefined;
-  /** False below machine version 8. */
+  /** False while the attempt of a cancelled move has not ended. */
   queues = true;
   readonly sent: string[] = [];
 
@@ -81,7 +81,7 @@ test('a source that does not answer keeps no other from its order', async () => 
   await expect(done).rejects.toThrow('shard a does not answer');
 });
 
-test('a shard that keeps one order at a time gets the next one when it is free', async () => {
+test('a shard that is busy gets its order when it is free', async () => {
   const a = Object.assign(new Shard('0-99'), { queues: false });
   const lines: string[] = [];
   const done = carryOut(
