@@ -208,7 +208,7 @@ test.each<[string, (members: Members) => unknown]>([
 test('a line of a setting that the note could not have is no edit', () => {
   const members = new Members('');
   const files = members.filesOf(1);
-  files.contents.set(NOTE, JSON.stringify({ ...JSON.parse(files.textOf(NOTE)), version: 1 }));
+  files.contents.set(NOTE, JSON.stringify({ ...(JSON.parse(files.textOf(NOTE)) as object), version: 1 }));
   members.restart(1, 'maxmemory 200');
   expect(members.maxmemory).toBe(0);
 });
