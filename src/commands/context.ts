@@ -90,7 +90,7 @@ export interface ApplyListener {
    * `key`, then the elements that it takes.
    */
   pops?(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void;
-  /** Called for each pop that the machine keeps. `isAwaited`: a client of this node gets the reply. */
+  /** Called for each pop that `reliable-pops` keeps. `isAwaited`: a client of this node gets the reply. */
   kept?(pop: KeptPop, isAwaited: boolean): void;
 }
 

@@ -9,6 +9,7 @@ import type { PublicationKind } from '../commands/api.ts';
 import type { ApplyListener, CommandContext, PutBackCommand } from '../commands/context.ts';
 import type { Effects } from '../commands/effects/effects.ts';
 import { pushKeyPositions } from '../commands/key-positions.ts';
+import { makesWake } from '../commands/pops/keeping.ts';
 import type { KeptPop } from '../commands/pops/saved.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
@@ -198,7 +199,8 @@ export class ServerListener implements ApplyListener {
   }
 
   pops(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
-    this.#server.blocked.unclaimed.run(context, key, by, pop);
+    if (makesWake(context, key)) this.#server.pops.withheld.run(context, pop);
+    else this.#server.blocked.unclaimed.run(context, key, by, pop);
   }
 
   kept(pop: KeptPop, isAwaited: boolean): void {

@@ -27,11 +27,14 @@ import type { RoleApi, TopologyApi, WatchedMaster } from '../commands/cluster/to
 import type { ApplyListener, CommandContext, LocalWait } from '../commands/context.ts';
 import type { CommandDeclaration } from '../commands/declaration.ts';
 import type { Migration } from '../commands/keys/migration.ts';
+import type { KeptPop } from '../commands/pops/saved.ts';
 import type { ReplicaApi, StockReplica } from '../commands/server/replica-api.ts';
 import type { CommandSpec, Wrapper } from '../commands/spec.ts';
 import type { CommandTable } from '../commands/table.ts';
 import type { Engine } from '../engine/engine.ts';
+import type { Origin } from '../engine/machine/record-codec.ts';
 import type { Watch } from '../engine/machine/watch-table.ts';
+import type { Owner } from '../engine/previous-process.ts';
 import type { Args } from '../resp/args.ts';
 import type { RequestDecoder } from '../resp/decoder.ts';
 import type { ReplyPool } from '../resp/reply-pool.ts';
@@ -305,6 +308,7 @@ export interface ServerHost extends ServerApi {
   readonly pops: {
     kept: NonNullable<ApplyListener['kept']>;
     readonly deliveries: Pick<Deliveries, 'destroy' | 'end' | 'flushed'>;
+    readonly withheld: { run(context: CommandContext, pop: () => void): void };
   };
   readonly blocked: {
     readonly size: number;
@@ -313,7 +317,9 @@ export interface ServerHost extends ServerApi {
     dismiss(session: number): void;
     unblock(session: number, withError: boolean, done: (answer: number | string) => void): void;
     endForbidden(isForbidden: (blocked: Blocked) => boolean): void;
-    readonly unclaimed: { run: NonNullable<ApplyListener['pops']> };
+    isOfLostMember(node: number): boolean;
+    endWaitsOf(origin: Origin): void;
+    readonly unclaimed: { run: NonNullable<ApplyListener['pops']>; putBack(pop: KeptPop, owner: Owner): void };
     readonly reads: {
       /** Waiting reads by "database:key". */
       readonly byKey: ReadonlyMap<string, unknown>;

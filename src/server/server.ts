@@ -247,6 +247,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#faults = listenerFaultsOf(this);
     engine.machine.listener = new ServerListener(this, this.#faults);
     this.accounts.attached();
+    this.pops.attached();
     const eviction = new Eviction(engine, entropy, clock, config, () => this.flush());
     const caches = this.services.flatMap(({ memoryLimit }) =>
       memoryLimit === undefined ? [] : new Eviction(engine, entropy, clock, memoryLimit, () => this.flush()),
@@ -509,6 +510,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   endReply(session: number, sequence: number): void {
     if (this.blocked.size > 0) this.blocked.answered(session);
+    if (this.pops.withheld.has(session)) return;
     const found = this.sessions.get(session);
     try {
       found?.endReply(sequence);

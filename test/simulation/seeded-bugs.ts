@@ -577,7 +577,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   },
   {
     name: 'every node puts an element back',
-    edits: [E(UNCLAIMED_POPS, 'if (!engine.sink.isForOwnClient) return false;', '')],
+    edits: [E(UNCLAIMED_POPS, "sink.isForOwnClient ? 'this process' : undefined", "'this process'")],
     options: WORKERS_LEAVE,
     rules: ['doubled'],
   },

@@ -68,9 +68,13 @@ export class Coverage {
     else this.#patterns = globsOf(setting === POPS_NONE ? [] : given.filter((one) => one !== POPS_AUTO));
   }
 
+  hasPatternFor(bytes: Uint8Array, start: number, end: number): boolean {
+    return matches(this.#patterns, bytes, start, end);
+  }
+
   /** Returns whether this pop command is covered when it takes from this key. */
   ofPop(args: Args, bytes: Uint8Array, start: number, end: number): boolean {
-    if (matches(this.#patterns, bytes, start, end)) return true;
+    if (this.hasPatternFor(bytes, start, end)) return true;
     if (!this.#isAuto) return false;
     if (args.is(0, 'BRPOP') && (matches(OF_BRPOP, bytes, start, end) || isCeleryBrpop(args))) return true;
     return (args.is(0, 'RPOP') && matches(OF_RPOP, bytes, start, end)) || matches(OF_ANY_POP, bytes, start, end);

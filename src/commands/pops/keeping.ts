@@ -8,16 +8,22 @@ import type { KeptPop } from './saved.ts';
 export const isKept = ({ args, keptPops, mayWait }: CommandContext, key: Handle): boolean =>
   mayWait && keptPops?.wants(args, key) === true;
 
+/** Returns whether the running command's pop of this key is kept as a wake (kept-pops.ts). */
+export const makesWake = (context: CommandContext, key: Handle): boolean =>
+  context.comeKey !== 0 && !context.old.wakesAreNotKept && context.keptPops!.wakeTerm !== 0 && !isKept(context, key);
+
 /** Returns the receiver of the elements that are about to be popped; undefined if they are not kept. */
 export function beginKeeping(context: CommandContext, key: Handle): ElementPacker | undefined {
-  if (!isKept(context, key)) return undefined;
+  if (!isKept(context, key) && !makesWake(context, key)) return undefined;
   assert(context.command?.popsElements === true, 'a command that pops declares it, so that a hold can stall it');
   return context.keptPops!.pack();
 }
 
 /** Keeps what the receiver has got. Must run before the elements are removed, which may delete the key. */
 export function endKeeping(context: CommandContext, key: Handle, by: PutBackCommand, count: number): void {
-  keep(context, context.keptPops!.popOf(context.db.number, key, by, count));
+  const keptPops = context.keptPops!;
+  if (makesWake(context, key)) keptPops.add(keptPops.popOf(context.db.number, key, by, count, keptPops.wakeTerm));
+  else keep(context, keptPops.popOf(context.db.number, key, by, count));
 }
 
 export function keep(context: CommandContext, pop: KeptPop): void {

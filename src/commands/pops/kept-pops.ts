@@ -5,6 +5,8 @@
 // - A client's pop that the setting covers (coverage.ts) is kept in the record that applies it, unless it runs in a
 //   script, a transaction or with an id. So is a script that amounts to a pop (script-pop.ts). It then ends exactly
 //   once: confirmed, returned, or dropped together with its database.
+// - Any other blocking pop is kept if it has waited, and a record of another process serves it: a wake. Its client's
+//   node may have been silent for a while. A wake returns only if its client cannot get it (src/server/pops/grants.ts).
 // - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
 import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32.ts';
@@ -12,8 +14,7 @@ import { ITEM_BYTES } from '../../base/held-bytes.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { SlotSet } from '../../base/slot-set.ts';
 import type { Old } from '../../old/old.ts';
-import { Args } from '../../resp/args.ts';
-import { parseRequestInto } from '../../resp/multibulk.ts';
+import type { Args } from '../../resp/args.ts';
 import type { KeyChanges } from '../../store/keyspace/keyspace-context.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
@@ -21,7 +22,7 @@ import { keySlot } from '../cluster/slots.ts';
 import type { MachinePart, PartSource, SavedParts } from '../machine-part.ts';
 import { Coverage } from './coverage.ts';
 import { ElementPacker, type PutBackCommand } from './elements.ts';
-import { elementsOf, type Hold, type KeptPop, type PopId, idTextOf, loadPops, savePops } from './saved.ts';
+import { elementsOf, type Hold, type KeptPop, type PopId, idTextOf, isWake, loadPops, savePops } from './saved.ts';
 
 /** Log time for which a hold lasts unless it is renewed, so that it ends when its move or switchover has died. */
 export const HOLD_MS = 3000;
@@ -32,6 +33,9 @@ const bytesOf = ({ key, blocks }: KeptPop): number =>
   blocks.reduce((sum, block) => sum + block.length + ITEM_BYTES, POP_BYTES + key.length + ITEM_BYTES);
 
 const slotOf = ({ key }: KeptPop): number => keySlot(key, 0, key.length);
+
+/** Way in which a kept pop ends. It is dropped with its database, or when its cluster takes no more writes. */
+export type PopEnd = 'confirmed' | 'returned' | 'dropped';
 
 export interface KeysAndPops {
   readonly keyspace: Keyspace;
@@ -66,6 +70,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   readonly #released: () => void;
   /** Command that is being applied, if its pop may be kept. Set by the machine. */
   popper: PopId | undefined;
+  /** Term of the entry, if the waiter that is being served would make a wake; otherwise 0. */
+  wakeTerm = 0;
   bytes = 0;
   /** Elements that this process has seen return, and fail to. Apply does not depend on them. */
   returnedElements = 0;
@@ -74,6 +80,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   lastReturnElements = 0;
   /** Called inside apply with the number of elements that `lose` drops. It must not influence the state. */
   onLoss: ((elements: number) => void) | undefined;
+  /** Called with each wake that is no longer kept. It must not influence the state. */
+  onWakeEnd: ((pop: KeptPop, end: PopEnd) => void) | undefined;
 
   constructor(machine: PopSettings, released: () => void) {
     this.#machine = machine;
@@ -109,6 +117,12 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
 
   // --- Pops
 
+  /** Notes the waiter that is served next. A record of its own process shows that this was not silent before. */
+  serves(waiter: PopId, record: PopId, term: number): void {
+    this.popper = waiter;
+    this.wakeTerm = waiter.node === record.node && waiter.boot === record.boot ? 0 : term;
+  }
+
   /** Returns whether the running command's pop of this key will be kept. */
   wants(args: Args, key: Handle): boolean {
     if (this.popper === undefined) return false;
@@ -130,7 +144,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   }
 
   /** Returns the pop of what the receiver has got. It is kept only by `add`. */
-  popOf(db: number, handle: Handle, by: PutBackCommand, elements: number): KeptPop {
+  popOf(db: number, handle: Handle, by: PutBackCommand, elements: number, wakeTerm = 0): KeptPop {
     const { node, boot, session, sequence } = this.popper!;
     const { bytes, start, end } = this.#keyspace!.keySpan(handle);
     // Most pops come from the same key as the one before.
@@ -149,6 +163,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
       by,
       elements,
       blocks: this.#packer.take(),
+      wakeTerm,
     };
   }
 
@@ -161,10 +176,11 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     if (this.#all.size === 1) this.#keyspace?.listen(this, true);
   }
 
-  remove(pop: KeptPop | undefined): void {
+  remove(pop: KeptPop | undefined, end: PopEnd = 'dropped'): void {
     if (pop === undefined || !this.#all.delete(pop.idText)) return;
     this.bytes -= bytesOf(pop);
     if (this.#all.size === 0) this.#keyspace?.listen(this, false);
+    if (isWake(pop)) this.onWakeEnd?.(pop, end);
   }
 
   #clear(): void {
@@ -172,9 +188,9 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     this.hold = undefined;
   }
 
-  /** Drops all pops of a cluster that takes no more writes. */
+  /** Drops all pops of a cluster that takes no more writes. The clients of wakes then get their elements. */
   lose(): void {
-    const lost = elementsOf([...this]);
+    const lost = elementsOf([...this].filter((pop) => !isWake(pop)));
     this.lostElements += lost;
     if (lost > 0) this.onLoss?.(lost);
     this.#clear();
@@ -200,14 +216,10 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     return this.hold?.slots.has(keySlot(bytes, start, end)) === true;
   }
 
-  /** Returns whether the commands that wait for this key should go on waiting. To keep their order, all or none do. */
-  holdsWaiters({ bytes, start, end }: ByteSpan, waiters: Iterable<{ readonly command: Uint8Array }>): boolean {
+  /** Returns whether the commands that wait for this key should go on waiting, since their pops might be kept. */
+  holdsWaiters({ bytes, start, end }: ByteSpan): boolean {
     if (!this.holds(bytes, start, end)) return false;
-    const args = new Args();
-    for (const { command } of waiters)
-      if (parseRequestInto(args, command, 0, command.length) && this.coverage.ofPop(args, bytes, start, end))
-        return true;
-    return false;
+    return !this.#machine.old.wakesAreNotKept || this.coverage.hasPatternFor(bytes, start, end);
   }
 
   /** Ends a hold that has run out. Must run inside a record, which then serves the waiting clients. */
@@ -239,9 +251,10 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     const holdText = this.hold === undefined ? '' : `pop-hold=${this.hold.slots.text},${this.hold.untilMs};`;
     if (this.#all.size === 0) return holdText;
     let sum = 0;
-    for (const { idText, db, key, deadlineMs, by, blocks } of this)
-      for (const bytes of [Buffer.from(`${idText},${db},${deadlineMs},${by},${key.length}`), key, ...blocks])
-        sum = crc32(bytes, 0, bytes.length, sum);
+    for (const { idText, db, key, deadlineMs, by, blocks, wakeTerm } of this) {
+      const head = `${idText},${db},${deadlineMs},${by},${key.length}${wakeTerm === 0 ? '' : `,${wakeTerm}`}`;
+      for (const bytes of [Buffer.from(head), key, ...blocks]) sum = crc32(bytes, 0, bytes.length, sum);
+    }
     return `${holdText}kept-pops=${this.#all.size},${sum};`;
   }
 
@@ -254,5 +267,10 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     this.#clear();
     for (const pop of pops) this.add(pop);
     this.hold = hold;
+  }
+
+  /** Drops the wakes, since their clients may have got the elements after the backup's moment. */
+  beginCluster(): void {
+    for (const pop of this) if (isWake(pop)) this.remove(pop);
   }
 }

@@ -14,6 +14,8 @@ export interface PopId {
   readonly sequence: number;
 }
 
+export const ID_TEXT_LENGTH = 16;
+
 /** Returns a character for each byte of the id. Every node makes this twice for each pop, and digits would cost more. */
 export function idTextOf({ node: a, boot: b, session: c, sequence: d }: PopId): string {
   // prettier-ignore
@@ -38,7 +40,11 @@ export interface KeptPop extends PopId {
   readonly elements: number;
   /** The elements (elements.ts). */
   readonly blocks: readonly Uint8Array[];
+  /** For a wake, the term of the entry that has served it (kept-pops.ts). 0 for a pop that `reliable-pops` covers. */
+  readonly wakeTerm: number;
 }
+
+export const isWake = ({ wakeTerm }: KeptPop): boolean => wakeTerm !== 0;
 
 export const elementsOf = (pops: readonly KeptPop[]): number => pops.reduce((sum, { elements }) => sum + elements, 0);
 
@@ -57,15 +63,19 @@ type SavedPop = readonly [
   deadlineMs: number,
   by: PutBackCommand,
   lengths: readonly number[],
+  wakeTerm?: number,
 ];
 
 const damaged = (): Error => sidecarError('its kept pops are damaged');
 
 export function savePops(pops: readonly KeptPop[], hold: Hold | undefined): SavedParts {
-  const keptPops = pops.map(({ node, boot, session, sequence, db, deadlineMs, by, key, blocks }): SavedPop => {
-    const lengths = [key, ...blocks].map(({ length }) => length);
-    return [node, boot, session, sequence, db, deadlineMs, by, lengths];
-  });
+  const keptPops = pops.map(
+    ({ node, boot, session, sequence, db, deadlineMs, by, key, blocks, wakeTerm }): SavedPop => {
+      const lengths = [key, ...blocks].map(({ length }) => length);
+      const saved = [node, boot, session, sequence, db, deadlineMs, by, lengths] as const;
+      return wakeTerm === 0 ? saved : [...saved, wakeTerm];
+    },
+  );
   return {
     fields: {
       ...(pops.length > 0 && { keptPops }),
@@ -76,8 +86,8 @@ export function savePops(pops: readonly KeptPop[], hold: Hold | undefined): Save
 }
 
 function popFrom(saved: SavedPop, source: PartSource): KeptPop {
-  const [node, boot, session, sequence, db, deadlineMs, by, lengths] = saved;
-  const areCounts = [node, boot, session, sequence, db, deadlineMs + 1, ...lengths].every(isCount);
+  const [node, boot, session, sequence, db, deadlineMs, by, lengths, wakeTerm = 0] = saved;
+  const areCounts = [node, boot, session, sequence, db, deadlineMs + 1, wakeTerm, ...lengths].every(isCount);
   if (!areCounts || !PUT_BACK_COMMANDS.includes(by)) throw damaged();
   const [key, ...blocks] = lengths.map((length) => {
     const bytes = source.take(length);
@@ -88,7 +98,7 @@ function popFrom(saved: SavedPop, source: PartSource): KeptPop {
   if (key === undefined || counts.length === 0 || counts.includes(0)) throw damaged();
   const id = { node, boot, session, sequence };
   const elements = counts.reduce((sum, count) => sum + count);
-  return { ...id, idText: idTextOf(id), rank: 0, db, key, deadlineMs, by, elements, blocks };
+  return { ...id, idText: idTextOf(id), rank: 0, db, key, deadlineMs, by, elements, blocks, wakeTerm };
 }
 
 function holdFrom({ slots: text, untilMs }: Readonly<Record<string, unknown>>): Hold {

@@ -99,7 +99,7 @@ export class Machine implements MachineHost {
   /** Newest published snapshot. */
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
-  readonly waiters: Waiters = new Waiters((key, waiters) => this.keptPops.holdsWaiters(key, waiters));
+  readonly waiters: Waiters = new Waiters((key) => this.keptPops.holdsWaiters(key));
   readonly keptPops: KeptPops = new KeptPops(this, () => this.waiters.recheckAll());
   readonly watches: Watches = new Watches(this);
   readonly stamps = new Stamps();
@@ -747,7 +747,7 @@ export class Machine implements MachineHost {
       );
       context.mayWait = true;
       context.comeKey = place;
-      this.keptPops.popper = waiter;
+      this.keptPops.serves(waiter, this.#record, this.#openTerm);
       this.#runCommand(context, index, undefined);
       const { waits } = context;
       context.mayWait = false;

@@ -32,7 +32,7 @@ export function applyPops(context: CommandContext, record: RecordView, kept: Kep
   for (let left = reader.uint32(); left > 0; left--) {
     const pop = kept.find(idTextOf(readClient(reader)));
     if (pop === undefined || (!isConfirmed && awaitsSlot(context.slots, pop))) continue;
-    kept.remove(pop);
+    kept.remove(pop, isConfirmed ? 'confirmed' : 'returned');
     if (!isConfirmed) returning.push(pop);
   }
   kept.endOldHold(context.logTimeMs);

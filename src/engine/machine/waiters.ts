@@ -84,9 +84,9 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   /** True while a client is answered because a record has ended its wait. Only the client's node looks at it. */
   isUnblocking = false;
   /** Returns whether the pops of a key are held back. Its clients wait on, in their order, until `recheckAll`. */
-  readonly #isHeld: (key: ByteSpan, waiters: Iterable<Waiter>) => boolean;
+  readonly #isHeld: (key: ByteSpan) => boolean;
 
-  constructor(isHeld: (key: ByteSpan, waiters: Iterable<Waiter>) => boolean) {
+  constructor(isHeld: (key: ByteSpan) => boolean) {
     this.#isHeld = isHeld;
   }
 
@@ -299,7 +299,7 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
       const keyspace = this.#keyspace!;
       const db = keyspace.database(number);
       const key = Buffer.from(text, 'latin1');
-      const isHeld = this.#isHeld({ bytes: key, start: 0, end: key.length }, waiting.keys());
+      const isHeld = this.#isHeld({ bytes: key, start: 0, end: key.length });
       // Readers of a group that found nothing, by group and claim: those like them would find nothing either.
       const idle = new Map<string, Wait>();
       for (const [waiter, place] of waiting) {

@@ -74,4 +74,8 @@ export const OF_MACHINE = {
     last: 17,
     was: 'An empty reliable-pops keeps no pop, and auto and none are patterns like any other.',
   },
+  wakesAreNotKept: {
+    last: 17,
+    was: 'The machine keeps the elements that it pops for a waiting client only if reliable-pops covers their key.',
+  },
 } satisfies Behaviours;

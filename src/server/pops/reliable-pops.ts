@@ -8,8 +8,9 @@
 // - Confirmations ride with batches that leave anyway. A batch of their own leaves once a second at most, unless the
 //   node stops, or a hold waits for them.
 // - A clean stop waits for the records, so that a rolling restart doubles nothing.
+// - Wakes share these records, but only grants.ts and withheld-replies.ts decide on them.
 import type { Timer } from '../../base/interfaces/clock.ts';
-import { elementsOf, type KeptPop } from '../../commands/pops/saved.ts';
+import { elementsOf, isWake, type KeptPop } from '../../commands/pops/saved.ts';
 import type { OwnRecord } from '../../engine/internal-records.ts';
 import { awaitsSlot, POPS_LOST } from '../../engine/machine/pop-records.ts';
 import { PopVerdict, putClients, RecordKind } from '../../engine/machine/record-codec.ts';
@@ -17,12 +18,26 @@ import type { ServerHost } from '../host.ts';
 import type { MetricsText } from '../info/metrics-text.ts';
 import type { InfoPart, Service } from '../service.ts';
 import { Deliveries, TICK_MS, TICKS_IN_SECOND } from './deliveries.ts';
+import { Grants } from './grants.ts';
 import { HoldGate } from './hold-gate.ts';
 import { SilentNodes } from './silent-nodes.ts';
+import { WithheldReplies } from './withheld-replies.ts';
 
 type Host = Pick<
   ServerHost,
-  'checks' | 'engine' | 'flush' | 'group' | 'log' | 'options' | 'questions' | 'resumeSoon' | 'sessions'
+  | 'blocked'
+  | 'checks'
+  | 'engine'
+  | 'failed'
+  | 'flush'
+  | 'group'
+  | 'guard'
+  | 'log'
+  | 'options'
+  | 'questions'
+  | 'replyPool'
+  | 'resumeSoon'
+  | 'sessions'
 >;
 
 /** Pops that one record names. */
@@ -33,12 +48,16 @@ const REVIEW_TICKS = 5;
 const STOP_PATIENCE_TICKS = TICKS_IN_SECOND;
 const HOLD_PATIENCE_TICKS = 5 * TICKS_IN_SECOND;
 
+const CONNECTION_ENDED = 'their connection has ended';
+
 export class ReliablePops implements Service {
   readonly #server: Host;
   readonly deliveries = new Deliveries({
     confirm: (pop) => void this.#confirmed.push(pop),
     giveBack: (pop) => void this.#undelivered.push(pop),
   });
+  readonly withheld: WithheldReplies;
+  readonly #grants: Grants;
   readonly #silent: SilentNodes;
   readonly #gate: HoldGate;
   /** Ids of the pops that this process looks after: in `deliveries`, in the two lists below, or in a record under way. */
@@ -60,14 +79,21 @@ export class ReliablePops implements Service {
     this.#server = server;
     this.#silent = new SilentNodes(server, (idText) => this.#known.has(idText));
     this.#gate = new HoldGate(server, this.deliveries);
+    this.#grants = new Grants(server, (pop) => void this.#confirmed.push(pop));
+    this.withheld = new WithheldReplies(server, this.#grants, (pops) => this.#giveBack(pops, CONNECTION_ENDED));
+  }
+
+  /** Must be called once the server has its engine. */
+  attached(): void {
+    this.#server.engine.machine.keptPops.onWakeEnd = (pop, end) => this.withheld.ended(pop, end);
   }
 
   /** True while a clean stop should wait. */
   get isBusy(): boolean {
-    return this.#known.size > 0;
+    return this.#known.size > 0 || this.withheld.isBusy;
   }
 
-  /** Takes each pop that apply keeps. `isAwaited`: a client of this process still waits for its reply. */
+  /** Takes each pop that `reliable-pops` keeps. `isAwaited`: a client of this process still waits for its reply. */
   kept(pop: KeptPop, isAwaited: boolean): void {
     const { engine, sessions } = this.#server;
     if (pop.node !== engine.origin.node || pop.boot !== engine.origin.boot) return;
@@ -143,9 +169,13 @@ export class ReliablePops implements Service {
     const { keptPops, slots } = engine.machine;
     if (engine.loading || engine.leader === 0) return;
     const { node, boot } = engine.origin;
-    const pops = [...keptPops].filter((pop) => !this.#known.has(pop.idText) && !awaitsSlot(slots, pop));
+    const all = [...keptPops];
+    const pops = all.filter((pop) => !isWake(pop) && !this.#known.has(pop.idText) && !awaitsSlot(slots, pop));
     const others = pops.filter((pop) => pop.node !== node);
-    const overdue = engine.isLeader ? this.#silent.overdue(others, REVIEW_TICKS * TICK_MS) : [];
+    const overdue = [
+      ...(engine.isLeader ? this.#silent.overdue(others, REVIEW_TICKS * TICK_MS) : []),
+      ...this.#grants.overdue(all.filter(isWake), REVIEW_TICKS * TICK_MS).filter((pop) => !awaitsSlot(slots, pop)),
+    ];
     if (this.#returning > 0) return;
     const own = pops.filter((pop) => pop.node === node);
     const hasRestarted = own.some((pop) => pop.boot !== boot);
@@ -184,7 +214,8 @@ export class ReliablePops implements Service {
   #giveUpIfCutOff(): void {
     const { engine, log } = this.#server;
     if (engine.leader !== 0 || ++this.#cutOffTicks < 2 * TICKS_IN_SECOND || this.#confirmed.length === 0) return;
-    const pops = this.#confirmed.splice(0);
+    const pops = this.#confirmed.splice(0).filter((pop) => !isWake(pop));
+    if (pops.length === 0) return;
     log.warn(
       { pops: pops.length },
       'pops cannot be confirmed without a leader: their elements will be delivered again',
@@ -197,9 +228,10 @@ export class ReliablePops implements Service {
   beforeFlush(): void {
     const { engine, options } = this.#server;
     const { keptPops } = engine.machine;
+    this.withheld.beforeFlush();
     if (keptPops.size === 0 && keptPops.hold === undefined && this.#known.size === 0 && this.#gate.isIdle) return;
     this.#gate.review();
-    if (this.#undelivered.length > 0) this.#giveBack(this.#undelivered.splice(0), 'their connection has ended');
+    if (this.#undelivered.length > 0) this.#giveBack(this.#undelivered.splice(0), CONNECTION_ENDED);
     if (engine.gracefulStop.hasBegun) {
       this.deliveries.confirmWritten();
       // The other members may be stopping too, so this cannot wait for the next tick.
@@ -217,6 +249,10 @@ export class ReliablePops implements Service {
     const { loading, machine } = this.#server.engine;
     // The process before this one has counted what a start replays, and has raised the alert.
     if (loading) machine.keptPops.returnedElements = machine.keptPops.lostElements = 0;
+  }
+
+  stateChanged(): void {
+    this.withheld.stateChanged();
   }
 
   stop(): void {

@@ -24,7 +24,7 @@ interface Watched {
   isAsked: boolean;
 }
 
-const processOf = ({ node, boot }: KeptPop): number => node * 2 ** 32 + boot;
+export const processOf = ({ node, boot }: KeptPop): number => node * 2 ** 32 + boot;
 
 export class SilentNodes {
   readonly #server: Host;

@@ -5,7 +5,7 @@
 // whatever messages were lost. So both sides are compared regularly, and after each change of leader or machine.
 import type { Timer } from '../../base/interfaces/clock.ts';
 import { Errors } from '../../commands/errors.ts';
-import { putClients, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
+import { type Origin, putClients, RecordKind, UnblockReason } from '../../engine/machine/record-codec.ts';
 import type { WaitingSession } from '../../engine/machine/waiters.ts';
 import type { ServerHost } from '../host.ts';
 import { BlockedReads } from './blocked-reads.ts';
@@ -242,7 +242,7 @@ export class BlockedClients {
         known.add(waiter.session);
         slot.takeovers = engine.takeovers;
         if (waiters.isDue(waiter, logNowMs)) due.push(waiter);
-      } else if (isOurs || this.#isOfLostMember(waiter.node)) lost.push(waiter);
+      } else if (isOurs || this.isOfLostMember(waiter.node)) lost.push(waiter);
     }
     this.#wake(due);
     for (const [session, slot] of this.#slots) if (!known.has(session)) this.#hangUp(session, slot, false);
@@ -251,7 +251,7 @@ export class BlockedClients {
     if (lost.every(({ node }) => node === ownNode)) return this.#endLost(lost);
     // A client may wait through a member that has just come back.
     this.#server.group.renew(() =>
-      this.#endLost(lost.filter(({ node }) => node === ownNode || this.#isOfLostMember(node))),
+      this.#endLost(lost.filter(({ node }) => node === ownNode || this.isOfLostMember(node))),
     );
   }
 
@@ -263,7 +263,16 @@ export class BlockedClients {
     this.#submit(due.slice(0, ENDED_MAX), UnblockReason.due, () => (this.#isWaking = false));
   }
 
-  #isOfLostMember(node: number): boolean {
+  /** Ends the waits of all clients of a process. */
+  endWaitsOf({ node, boot }: Origin): void {
+    const all = [...this.#server.engine.machine.waiters].filter((one) => one.node === node && one.boot === boot);
+    // After an error, a client that still waits may be served, and the leader then calls this again.
+    for (let at = 0; at < all.length; at += ENDED_MAX)
+      this.#submit(all.slice(at, at + ENDED_MAX), UnblockReason.lost, () => undefined);
+  }
+
+  /** Returns true if this node leads, and has not heard from that member for a while. */
+  isOfLostMember(node: number): boolean {
     const { engine, group } = this.#server;
     return engine.isLeader && (this.processes.isDisconnected(node) || group.isLost(node, LEASE_MS));
   }

@@ -8,18 +8,24 @@
 // What must hold: no element is doubled.
 // - Only the node that has the connection puts elements back, and only when it applies the pop for the first time. It
 //   diverts them from the reply, so the client never gets a byte of them.
+// - The elements of a wake come here only once the machine has released it (src/server/pops/withheld-replies.ts).
 // - A record is sent again only after an error which says that it was not applied.
+import { must } from '../../base/assert.ts';
 import { MiB } from '../../base/limits.ts';
 import type { CommandContext, PutBackCommand } from '../../commands/context.ts';
+import { elementsIn } from '../../commands/pops/elements.ts';
 import { isKept } from '../../commands/pops/keeping.ts';
+import type { KeptPop } from '../../commands/pops/saved.ts';
+import type { Engine } from '../../engine/engine.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
-import { ORPHAN_AGE_MS_MAX } from '../../engine/previous-process.ts';
+import { ORPHAN_AGE_MS_MAX, type Owner } from '../../engine/previous-process.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { GuardedReply } from '../../resp/guarded-reply.ts';
 import { NullReply } from '../../resp/null-reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { ServerHost } from '../host.ts';
 import { shownText } from '../info/auditor.ts';
+import type { SessionView } from './session-view.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'log' | 'sessions'>;
 
@@ -70,13 +76,15 @@ class PoppedElements extends NullReply {
 
   override bulk(bytes: Uint8Array, start: number, end: number): void {
     const copy = Buffer.from(bytes.subarray(start, end));
-    if (this.#key === undefined) {
-      this.#key = copy;
-      return;
-    }
+    if (this.#key === undefined) this.#key = copy;
+    else this.add([copy]);
+  }
+
+  /** Takes an element, behind its score if it has one. */
+  add(element: (Uint8Array | string)[]): void {
     if (this.#elements.length >= RECORD_ELEMENTS_MAX || this.#bytes >= RECORD_FULL_BYTES) this.closeRecord();
-    this.#elements.push([copy]);
-    this.#bytes += copy.length;
+    this.#elements.push(element);
+    this.#bytes += element.at(-1)!.length;
   }
 
   override double(score: number): void {
@@ -107,6 +115,24 @@ function popForNobody(context: CommandContext, pop: () => void): void {
   }
 }
 
+/** Returns the process for whose client a pop is being applied; undefined if that pop is not this node's concern. */
+export function ownerOf({ logClock, sink }: Engine, { logTimeMs }: CommandContext): Owner | undefined {
+  if (sink.isOrphaned) return logClock.nowMs() - logTimeMs > ORPHAN_AGE_MS_MAX ? 'stale process' : 'previous process';
+  return sink.isForOwnClient ? 'this process' : undefined;
+}
+
+/**
+ * Returns whether a client is gone, and then closes its connection. A client whose input has ended counts as gone,
+ * since the node cannot tell whether it still reads. One that has sent further commands stays, or these would never run.
+ */
+export function dismissIfGone(session: SessionView | undefined): boolean {
+  if (session === undefined || session.closing) return true;
+  const hasLeft = session.inputHasEnded && !session.hasUnrunInput;
+  if (!hasLeft && !session.socket.closing) return false;
+  session.hangUp();
+  return true;
+}
+
 export class UnclaimedPops {
   readonly #server: Host;
   /** Records to send, in the order of their pops. */
@@ -124,19 +150,12 @@ export class UnclaimedPops {
 
   /** Runs a blocking pop inside apply, and keeps its elements if its client is this node's and has left. */
   run(context: CommandContext, key: Handle, by: PutBackCommand, pop: () => void): void {
-    if (!this.#isUnclaimed(context)) return pop();
+    const { engine, sessions } = this.#server;
+    const owner = ownerOf(engine, context);
+    if (owner === undefined || !dismissIfGone(sessions.get(context.sessionId))) return pop();
     if (isKept(context, key)) return popForNobody(context, pop);
     const { db, keyspace, reply } = context;
-    const { engine } = this.#server;
-    const { isOrphaned } = engine.sink;
-    const isLate = isOrphaned && engine.logClock.nowMs() - context.logTimeMs > ORPHAN_AGE_MS_MAX;
-    const popped = new PoppedElements(
-      db.number,
-      keyspace.expiryMs(key),
-      by,
-      isOrphaned,
-      isLate ? this.#late : this.#due,
-    );
+    const popped = this.#receiver(db.number, keyspace.expiryMs(key), by, owner);
     const failed = (thrown: unknown): void =>
       this.#server.log.error({ error: String(thrown) }, 'popped elements cannot be kept, and are lost');
     context.reply = new GuardedReply(failed).guard(popped);
@@ -152,20 +171,18 @@ export class UnclaimedPops {
     }
   }
 
-  /**
-   * Counts a client whose input has ended as gone, since the node cannot tell whether it still reads. One that has sent
-   * further commands stays, or these would never run.
-   */
-  #isUnclaimed({ sessionId }: CommandContext): boolean {
-    const { engine, sessions } = this.#server;
-    if (engine.sink.isOrphaned) return true;
-    if (!engine.sink.isForOwnClient) return false;
-    const session = sessions.get(sessionId);
-    if (session === undefined || session.closing) return true;
-    const hasLeft = session.inputHasEnded && !session.hasUnrunInput;
-    if (!hasLeft && !session.socket.closing) return false;
-    session.hangUp();
-    return true;
+  /** Puts back the elements of a wake that no client has got, and that the machine no longer keeps. */
+  putBack({ blocks, by, db, deadlineMs, key }: KeptPop, owner: Owner): void {
+    const popped = this.#receiver(db, deadlineMs, by, owner);
+    popped.bulk(key, 0, key.length);
+    for (const block of blocks)
+      for (const element of must(elementsIn(block, by), 'a kept block has whole elements')) popped.add(element);
+    popped.closeRecord();
+  }
+
+  #receiver(db: number, deadlineMs: number, by: PutBackCommand, owner: Owner): PoppedElements {
+    const records = owner === 'stale process' ? this.#late : this.#due;
+    return new PoppedElements(db, deadlineMs, by, owner !== 'this process', records);
   }
 
   /** Logs the records that are due. The last pop is undone first, which restores a list's order. Runs outside apply. */

@@ -378,4 +378,14 @@ export const LOGS: readonly OldLog[] = [
       }
     },
   },
+  {
+    name: 'a push wakes a client of another node',
+    pins: ['wakesAreNotKept'],
+    write(log) {
+      log.command(['BLPOP', 'tokens', 0], { origin: { node: 2, boot: 1 } });
+      log.run('RPUSH', 'tokens', 'a', 'b');
+      log.restart();
+      log.run('LPOP', 'tokens');
+    },
+  },
 ];

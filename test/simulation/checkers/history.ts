@@ -19,6 +19,7 @@ import { EntryKind, entryKind, entryMachineVersion, entryRecordCount } from '../
 import { isBefore, type LogPlace } from '../../../src/base/log-place.ts';
 import { isBelowFloor } from '../../../src/base/machine-version.ts';
 import { Errors } from '../../../src/commands/errors.ts';
+import type { KeptPop } from '../../../src/commands/pops/saved.ts';
 import type { ApplySink } from '../../../src/engine/machine/apply-sink.ts';
 import { digestText, type Machine } from '../../../src/engine/machine/machine.ts';
 import { PayloadReader, RecordKind, type RecordView } from '../../../src/engine/machine/record-codec.ts';
@@ -83,6 +84,8 @@ export interface Operation {
 
 /** Checker of clients whose keys the model does not know (pops/ledger.ts). It gets their part of the log. */
 export interface Guests {
+  /** Term of the entry that is being applied. */
+  term: number;
   has(client: WaitingSession): boolean;
   /** `args` is empty for a command that has waited. */
   answered(client: WaitingSession, args: readonly string[], reply: Plain): void;
@@ -119,6 +122,8 @@ export class History implements ApplySink {
   readonly #waitingWriter = new ReplyWriter();
   /** Replies that the current record has given to blocked clients. */
   #reported: { readonly origin: string; readonly reply: Plain }[] = [];
+  /** Wakes that the current record has returned. */
+  readonly #returned: KeptPop[] = [];
   readonly #open = new Map<string, Operation>();
   /** Every operation of the run, for the final check. */
   readonly operations: Operation[] = [];
@@ -171,6 +176,9 @@ export class History implements ApplySink {
         fail(`${command} at ${index} threw: ${error instanceof Error ? error.stack : String(error)}`),
       diverged: (index, own, leader) => fail(`the checkpoint says ${leader} at ${index}, the reference has ${own}`),
     });
+    this.#machine.keptPops.onWakeEnd = (pop, end) => {
+      if (end === 'returned' && this.guests?.has(pop) !== true) this.#returned.push(pop);
+    };
   }
 
   get digest(): string {
@@ -262,6 +270,7 @@ export class History implements ApplySink {
   applied(index: number, term: number, entry: Uint8Array, timeMs: number): void {
     if (!this.followsLog || index <= this.#machine.appliedIndex) return;
     this.#entryTimeMs = timeMs;
+    if (this.guests !== undefined) this.guests.term = term;
     const hasRecords = entryKind(entry) === EntryKind.commands && entryRecordCount(entry) > 0;
     if (hasRecords && isBelowFloor(entryMachineVersion(entry)))
       throw new Violation('floor', `entry ${index} has records of machine version ${entryMachineVersion(entry)}`);
@@ -360,6 +369,7 @@ export class History implements ApplySink {
       }
       case RecordKind.pops:
         this.guests?.popsDecided(record);
+        this.putBacks.returned(this.#returned.splice(0));
         return;
       case RecordKind.exec:
         this.#exec(record, reply!);

@@ -1,8 +1,11 @@
 // Checks what becomes of the elements that BLPOP takes for clients who have left.
 //
 // Rules:
-// - An element goes back once at most, by the node that had the connection, and never if its client gets it.
+// - An element goes back once at most, and never if its client gets it. The node that had the connection puts it back,
+//   or the machine has kept it.
 // - An element that was not written to an open socket goes back, unless its node could not see to that.
+import { elementsIn } from '../../../src/commands/pops/elements.ts';
+import type { KeptPop } from '../../../src/commands/pops/saved.ts';
 import type { Origin } from '../../../src/engine/machine/record-codec.ts';
 import { PUT_BACK_SCRIPT } from '../../../src/server/sessions/unclaimed-pops.ts';
 import { Violation } from '../trace.ts';
@@ -20,7 +23,7 @@ export class PutBackChecker {
   readonly #taken = new Map<string, Call>();
   readonly #undone = new Set<Call>();
   readonly #mayLose = new Map<Call, (element: string) => boolean>();
-  readonly counts = { 'put back': 0, 'put back after a crash': 0 };
+  readonly counts = { 'put back': 0, 'put back after a crash': 0, 'wakes returned': 0 };
 
   constructor(model: Model) {
     this.#model = model;
@@ -45,13 +48,27 @@ export class PutBackChecker {
     const [, script, , key = '', , , element = ''] = args;
     if (script !== PUT_BACK_SCRIPT) return;
     if (reply !== null) throw new Violation('machine', `putting ${element} back answered ${JSON.stringify(reply)}`);
+    const call = this.#undo(node, key, element);
+    this.counts[call.session.origin.startsWith(`${node}:${boot}:`) ? 'put back' : 'put back after a crash']++;
+  }
+
+  /** Follows the wakes that one record has returned. */
+  returned(wakes: readonly KeptPop[]): void {
+    for (const { blocks, by, key, node } of wakes.toSorted((a, b) => b.rank - a.rank)) {
+      const element = elementsIn(blocks[0]!, by)![0]![0]!;
+      this.#undo(node, Buffer.from(key).toString('latin1'), Buffer.from(element).toString('latin1'));
+      this.counts['wakes returned']++;
+    }
+  }
+
+  #undo(node: number, key: string, element: string): Call {
     const call = this.#taken.get(element);
     if (call?.session.origin.startsWith(`${node}:`) !== true || Array.isArray(call.reply))
-      throw new Violation('doubled', `node ${node} puts ${element} back, which it does not hold`);
+      throw new Violation('doubled', `${element} goes back, although node ${node} does not hold it`);
     this.#taken.delete(element);
     this.#undone.add(call);
     this.#model.putBack(key, element);
-    this.counts[call.session.origin.startsWith(`${node}:${boot}:`) ? 'put back' : 'put back after a crash']++;
+    return call;
   }
 
   /** True if every element was delivered, is back, or may be lost. */

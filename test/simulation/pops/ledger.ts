@@ -9,7 +9,10 @@
 //   which was sent together with the reply; or a fault that has ended the node's process or has kept it silent for ten
 //   seconds. Elections and clean restarts are no such faults.
 //
-// A job of another key may be lost, but is never doubled.
+// Rules for other keys:
+// - A job is never doubled, and no pop that a worker has received ever returns.
+// - A job that is pushed while a node is silent is not lost to a worker that waits there, unless the leader changes
+//   before the log has decided on that pop.
 import type { WaitingSession } from '../../../src/engine/machine/waiters.ts';
 import { PayloadReader, PopVerdict, readClient, type RecordView } from '../../../src/engine/machine/record-codec.ts';
 import { plain, ReplyParser } from '../../../src/resp/reply-parser.ts';
@@ -27,6 +30,9 @@ const SURE_LISTS = ['rq:queue:list', 'queue:default', ...CELERY_LISTS];
 const SURE_SORTED_SETS = ['rq:queue:zset', 'schedule'];
 export const LISTS = [...SURE_LISTS, 'plain:list', 'coupon:queue:1'];
 export const SORTED_SETS = [...SURE_SORTED_SETS, 'plain:zset'];
+/** Keys that are empty until a node has fallen silent, so that idle workers wait for them. */
+export const IDLE_LIST = 'plain:idle-list';
+export const IDLE_SORTED_SET = 'plain:idle-zset';
 
 /** The page's second and ten seconds, on the fastest clock that a node can have. */
 const SECOND_MS = 980;
@@ -35,6 +41,8 @@ const SILENCE_MS = 10 * SECOND_MS;
 interface Job {
   readonly name: string;
   readonly key: string;
+  /** Time at which the push was sent. */
+  readonly sentMs: number;
   isPushed: boolean;
   /** Number of replies in which a worker has read the job. */
   receipts: number;
@@ -47,6 +55,10 @@ type Returner = 'its process' | 'a later process' | 'the leader';
 interface Take {
   readonly route: Route;
   readonly poppedMs: number;
+  /** Set if the command had waited: the term of the entry that has served it. */
+  readonly wakeTerm: number | undefined;
+  /** First record that has confirmed or returned the pop. */
+  decided?: { readonly atMs: number; readonly term: number };
   /** Time at which the kernel had the whole reply. */
   writtenMs?: number;
   /** True if the node had read the end of the input before that. */
@@ -146,11 +158,16 @@ export class Ledger implements Guests {
   readonly counts: Record<string, number> = {};
   /** Called when a kernel has taken the reply with a job. */
   onWritten: (life: Life) => void = () => undefined;
+  term = 0;
+  /** Times in which a process has certainly sent nothing to the other nodes. */
+  readonly silences = new Map<Life, { readonly fromMs: number; untilMs: number }>();
   readonly #scheduler: Scheduler;
   readonly #hasFaults: boolean;
   readonly #jobs = new Map<string, Job>();
   /** Takes from keys that the setting covers, by the id of their pop, until a record confirms or returns them. */
   readonly #kept = new Map<string, Take[]>();
+  /** Takes from other keys by commands that have waited, likewise. */
+  readonly #wakes = new Map<string, Take[]>();
 
   constructor(scheduler: Scheduler, hasFaults: boolean) {
     this.#scheduler = scheduler;
@@ -163,7 +180,7 @@ export class Ledger implements Guests {
 
   newJob(key: string): string {
     const name = `j${this.#jobs.size + 1}`;
-    this.#jobs.set(name, { name, key, isPushed: false, receipts: 0, takes: [] });
+    this.#jobs.set(name, { name, key, sentMs: this.#scheduler.nowMs, isPushed: false, receipts: 0, takes: [] });
     return name;
   }
 
@@ -177,7 +194,9 @@ export class Ledger implements Guests {
       const take = route.takes.get(name);
       if (take === undefined) throw new Violation('durability', `${route.origin} gets ${name}, but has no such pop`);
       take.isReceived = true;
-      this.#jobs.get(name)!.receipts++;
+      const job = this.#jobs.get(name)!;
+      job.receipts++;
+      if (!isSure(job) && take.returned !== undefined) throw new Violation('job doubled', storyOf(job));
     }
   }
 
@@ -192,10 +211,11 @@ export class Ledger implements Guests {
     const route = this.routes.get(originOf(client))!;
     for (const name of jobNamesIn(reply)) {
       const job = this.#jobs.get(name)!;
-      const take = { route, poppedMs: this.#scheduler.nowMs };
+      const take = { route, poppedMs: this.#scheduler.nowMs, wakeTerm: args.length === 0 ? this.term : undefined };
       job.takes.push(take);
       route.takes.set(name, take);
-      if (isSure(job)) this.#kept.set(idOf(client), [...(this.#kept.get(idOf(client)) ?? []), take]);
+      const open = isSure(job) ? this.#kept : take.wakeTerm === undefined ? undefined : this.#wakes;
+      open?.set(idOf(client), [...(open.get(idOf(client)) ?? []), take]);
     }
   }
 
@@ -221,6 +241,14 @@ export class Ledger implements Guests {
         this.count(isConfirmed ? 'jobs confirmed' : `jobs returned by ${by}`);
       }
       this.#kept.delete(idOf(pop));
+      for (const take of this.#wakes.get(idOf(pop)) ?? []) {
+        take.decided = { atMs: nowMs, term: this.term };
+        this.count(isConfirmed ? 'woken jobs released' : `woken jobs returned by ${by}`);
+        if (isConfirmed) continue;
+        if (take.isReceived === true) throw new Violation('job doubled', `${idOf(pop)} was received, and returns`);
+        take.returned = { atMs: nowMs, by, waitedMs: nowMs - take.poppedMs };
+      }
+      this.#wakes.delete(idOf(pop));
     }
   }
 
@@ -232,14 +260,26 @@ export class Ledger implements Guests {
     for (const job of this.#jobs.values()) {
       const copies = job.receipts + queued.get(job.key)!.filter((name) => name === job.name).length;
       if (job.isPushed) this.count(isSure(job) ? 'reliable jobs' : 'plain jobs');
+      if (!isSure(job) && job.takes.some((take) => this.#isInSilence(job, take)))
+        this.count('jobs popped for a silent node');
       if (copies > 1) this.#checkDoubled(job, copies);
       else if (copies === 0 && job.isPushed) this.#checkLost(job);
     }
   }
 
+  /** Returns whether the job has woken a worker of a node that was silent throughout, under one leader. */
+  #isInSilence({ sentMs }: Job, { decided, poppedMs, route, wakeTerm }: Take): boolean {
+    const silence = this.silences.get(route.life);
+    if (silence === undefined || wakeTerm !== (decided?.term ?? this.term)) return false;
+    return silence.fromMs < sentMs && (decided?.atMs ?? poppedMs) < silence.untilMs;
+  }
+
   #checkLost(job: Job): void {
     const take = job.takes.at(-1);
-    if (take !== undefined && !isSure(job)) return this.count('plain jobs lost');
+    if (take !== undefined && !isSure(job)) {
+      if (this.#isInSilence(job, take)) throw new Violation('job lost', `a silent node has swallowed ${storyOf(job)}`);
+      return this.count('plain jobs lost');
+    }
     const tcp = take?.route.tcp;
     if (take?.confirmedBy === undefined || take.returned !== undefined || !(tcp!.isCut || tcp!.hasLeft))
       throw new Violation('job lost', storyOf(job));
@@ -247,7 +287,7 @@ export class Ledger implements Guests {
   }
 
   #checkDoubled(job: Job, copies: number): void {
-    const causes = job.takes.flatMap((take) => this.#causeOfDouble(take) ?? []);
+    const causes = isSure(job) ? job.takes.flatMap((take) => this.#causeOfDouble(take) ?? []) : [];
     if (copies > 1 + causes.length) throw new Violation('job doubled', `${copies} copies of ${storyOf(job)}`);
     for (const cause of causes.slice(0, copies - 1)) this.count(`jobs doubled by ${cause}`);
   }

@@ -4,20 +4,23 @@ import { Prng } from '../../../src/base/prng.ts';
 import type { Plain } from '../checkers/model.ts';
 import type { Life, SimNode } from '../node.ts';
 import type { RunOptions, Settings, Simulator } from '../simulator.ts';
-import { Ledger, LISTS, type Route, SORTED_SETS } from './ledger.ts';
-import { Connection, produce, type Site, Worker } from './workers.ts';
+import { IDLE_LIST, IDLE_SORTED_SET, Ledger, LISTS, type Route, SORTED_SETS } from './ledger.ts';
+import { Connection, produce, push, type Site, waitIdly, Worker } from './workers.ts';
 
 /** Troubles of a run. Only 'faults' excuses a job that is doubled without a reset. */
 export type PopsMode = 'calm' | 'elections' | 'restarts' | 'faults';
 type Await = (what: string, condition: () => boolean) => void;
 
 const MODES: readonly PopsMode[] = ['calm', 'elections', 'restarts', 'faults', 'faults', 'faults'];
-const SILENCES = ['lost machine', 'lost machine', 'long cut', 'long stall'] as const;
+const SILENCES = ['lost machine', 'lost machine', 'long cut', 'long stall', 'long freeze', 'short freeze'] as const;
 /** Chance that a reply with a job is a point at which its node may crash. */
 const POINT_CHANCE = 0.03;
-/** Longest wait for a node that has kept pops, and the time for which the workers go on after it has fallen silent. */
+/** Longest wait for a node that has kept pops and idle workers, and the time for which the workers go on after it has fallen silent. */
 const TRIAL_MS = 500;
 const STALL_MS = 13_000;
+/** Longest freeze after which the node's claims race with the leader's returns. */
+const SHORT_FREEZE_MS = 4000;
+const IDLE_WORKERS = 6;
 
 /** Returns the options of a run with job queues, in which `pops` is a mode. */
 export function withPops(options: RunOptions): RunOptions {
@@ -90,6 +93,13 @@ export class Pops implements Site {
   }
 
   nodeGone(life: Life): void {
+    const { silences } = this.ledger;
+    const { nowMs } = this.sim.scheduler;
+    const before = silences.get(life);
+    silences.set(life, {
+      fromMs: before !== undefined && before.untilMs > nowMs ? before.fromMs : nowMs,
+      untilMs: Infinity,
+    });
     const routes = [...this.routes].filter((route) => route.life === life);
     const withMachine = routes.length > 0 && this.#mode === 'faults' && this.prng.chance(0.5);
     for (const route of routes) {
@@ -129,7 +139,10 @@ export class Pops implements Site {
     );
   }
 
-  /** Silences a node that has kept pops, in a cluster that is otherwise whole. The leader must return them. */
+  /**
+   * Silences a node that has kept pops and idle workers, in a cluster that is otherwise whole, and pushes jobs for
+   * those workers. The leader must return all these pops.
+   */
   trial(until: Await): void {
     const { faults, fatal, filling, members, network, nodes, scheduler, snapshots } = this.sim;
     // Changes of members, decisions on poison records and a full disk may all need the silent member.
@@ -143,21 +156,21 @@ export class Pops implements Site {
       'every node is a full member',
       () => nodes.every(isWhole) && this.#lives.every(({ machine }) => machine.appliedIndex >= lastIndex),
     );
-    const { node } = this.prng.pick(this.#lives);
+    const silent = this.prng.pick(this.#lives);
+    const { node } = silent;
+    for (let left = IDLE_WORKERS; left > 0; left--) waitIdly(this, silent);
     const others = nodes.filter((other) => other !== node);
     const hasPops = (life: Life | undefined): boolean =>
       life !== undefined && [...life.machine.keptPops].some((pop) => pop.node === node.id);
     let untilMs = scheduler.nowMs + TRIAL_MS;
-    until('a node has kept pops', () => hasPops(node.life) || scheduler.nowMs >= untilMs);
-    if (!hasPops(node.life)) return;
+    const isReady = (): boolean => hasPops(silent) && silent.server.blocked.size >= IDLE_WORKERS;
+    until('a node has kept pops', () => isReady() || scheduler.nowMs >= untilMs);
+    if (node.life !== silent) return;
 
     const silence = this.prng.pick(SILENCES);
     this.sim.note(`trial: ${silence} of node ${node.id}`);
     this.ledger.count(`trials with a ${silence}`);
-    if (silence === 'lost machine') {
-      node.keepDown();
-      node.replace();
-    } else if (silence === 'long stall') node.life!.engineThread.stall(STALL_MS);
+    this.#silence(silent, silence);
     untilMs = scheduler.nowMs + TRIAL_MS;
     until("the silent node's pops have returned", () => {
       // The end of an earlier partition would mend a link that is cut only once.
@@ -168,6 +181,30 @@ export class Pops implements Site {
       this.#isWorkOver = scheduler.nowMs >= untilMs;
       return this.#isWorkOver && !others.some(({ life }) => hasPops(life));
     });
+    if (silence === 'long cut' && node.life === silent) this.ledger.silences.get(silent)!.untilMs = scheduler.nowMs;
+  }
+
+  /** Begins a silence, except for the cut of links, and has the idle keys filled through the other nodes. */
+  #silence(life: Life, silence: (typeof SILENCES)[number]): void {
+    const { node } = life;
+    const { scheduler } = this.sim;
+    const stallMs = silence === 'short freeze' ? this.prng.unit() * SHORT_FREEZE_MS : STALL_MS;
+    const fromMs = scheduler.nowMs;
+    this.ledger.silences.set(life, { fromMs, untilMs: silence === 'long cut' ? Infinity : fromMs + stallMs });
+    if (silence === 'lost machine') {
+      node.keepDown();
+      node.replace();
+    } else if (silence !== 'long cut') {
+      life.engineThread.stall(stallMs);
+      if (silence !== 'long stall') life.consensusThread.stall(stallMs);
+    }
+    for (const key of [IDLE_LIST, IDLE_SORTED_SET, IDLE_LIST, IDLE_SORTED_SET])
+      scheduler.after(0.01 + this.prng.unit() * this.prng.pick([1, 100]), () => {
+        const others = this.#lives.filter((other) => other !== life);
+        if (others.length === 0) return;
+        const connection = new Connection(this, this.prng.pick(others));
+        push(this, connection, key, () => connection.leave());
+      });
   }
 
   /** Waits until no pop is kept, and judges the ledger against the queues. The faults must have ended. */
@@ -181,8 +218,9 @@ export class Pops implements Site {
       !server.pops.isBusy &&
       ![...server.sessions.values()].some(({ socket }) => [...this.routes].some(({ tcp }) => tcp === socket));
     until('no pop is kept', () => this.#lives.length > 0 && this.#lives.every(isSettled));
-    const keys = [...LISTS, ...SORTED_SETS];
-    const reads = keys.map((key) => [LISTS.includes(key) ? 'LRANGE' : 'ZRANGE', key, '0', '-1']);
+    const lists = [...LISTS, IDLE_LIST];
+    const keys = [...lists, ...SORTED_SETS, IDLE_SORTED_SET];
+    const reads = keys.map((key) => [lists.includes(key) ? 'LRANGE' : 'ZRANGE', key, '0', '-1']);
     let connection: Connection | undefined;
     let queues: Plain[] | undefined;
     until('the queues can be read', () => {

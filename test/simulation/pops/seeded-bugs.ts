@@ -4,10 +4,21 @@ import type { SeededBug } from '../seeded-bugs.ts';
 const DELIVERIES = 'src/server/pops/deliveries.ts';
 const RELIABLE_POPS = 'src/server/pops/reliable-pops.ts';
 const SILENT_NODES = 'src/server/pops/silent-nodes.ts';
+const GRANTS = 'src/server/pops/grants.ts';
+const WITHHELD = 'src/server/pops/withheld-replies.ts';
 const [LOST, DOUBLED, STAYS_KEPT] = ['job lost', 'job doubled', 'liveness'];
 
 const CALM: SeededBug['options'] = { pops: 'calm', nodes: 3 };
 const CRASHES: SeededBug['options'] = { pops: 'faults', nodes: 3, faults: ['crash'] };
+/** Runs whose only fault is the silence at their end. */
+const SILENCE: SeededBug['options'] = {
+  pops: 'faults',
+  nodes: 3,
+  faults: [],
+  alsoFaults: [],
+  membership: false,
+  filling: false,
+};
 
 const bug = (
   name: string,
@@ -31,8 +42,8 @@ export const POPS_BUGS: readonly SeededBug[] = [
       DOUBLED,
       { ...CALM, pops: 'restarts' },
       RELIABLE_POPS,
-      'return this.#known.size > 0;',
-      'return false;',
+      'return this.#known.size > 0 || ',
+      'return ',
     ),
   ),
   bug(
@@ -52,5 +63,39 @@ export const POPS_BUGS: readonly SeededBug[] = [
     RELIABLE_POPS,
     "this.#giveBack(own, hasRestarted ? 'this node has restarted' : 'their clients got no reply');",
     'this.#confirmed.push(...own);',
+  ),
+  bug('no wake is kept', LOST, SILENCE, 'src/commands/pops/kept-pops.ts', '? 0 : term;', '? 0 : 0;'),
+  bug(
+    'the leader releases the wakes of its own term',
+    LOST,
+    SILENCE,
+    GRANTS,
+    'Term < engine.term',
+    'Term <= engine.term',
+  ),
+  bug('a wake is answered without a grant', DOUBLED, SILENCE, WITHHELD, " && state === 'granted')", ')'),
+  bug(
+    'a wake is answered after its return',
+    DOUBLED,
+    SILENCE,
+    WITHHELD,
+    "end === 'confirmed' || end === 'dropped'",
+    'end !== undefined',
+  ),
+  bug(
+    'a node returns wakes as it does its other pops',
+    DOUBLED,
+    CALM,
+    RELIABLE_POPS,
+    '!isWake(pop) && !this.#known',
+    '!this.#known',
+  ),
+  bug(
+    'a new leader returns the wakes of earlier terms',
+    DOUBLED,
+    CRASHES,
+    GRANTS,
+    'engine.term) this.#decideRelease(pop);',
+    "engine.term) this.#decisions.set(pop.idText, 'returned');",
   ),
 ];

@@ -7,7 +7,7 @@ import type { Life } from '../node.ts';
 import type { Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
 import { encodeCommand } from '../workload.ts';
-import { CELERY_LISTS, type Ledger, LISTS, Route, SORTED_SETS } from './ledger.ts';
+import { CELERY_LISTS, IDLE_LIST, IDLE_SORTED_SET, type Ledger, LISTS, Route, SORTED_SETS } from './ledger.ts';
 import { type Reader, Tcp } from './tcp.ts';
 
 /** Silence after which a client closes its connection. */
@@ -42,7 +42,7 @@ export class Connection implements Reader {
     return lives.length === 0 ? undefined : new Connection(site, site.prng.pick(lives), windowBytes);
   }
 
-  private constructor(site: Site, life: Life, windowBytes: number) {
+  constructor(site: Site, life: Life, windowBytes = Infinity) {
     this.#site = site;
     this.route = new Route(site.ledger, life);
     this.tcp = this.route.tcp = new Tcp(life, site.prng, windowBytes, this.route, this);
@@ -63,10 +63,10 @@ export class Connection implements Reader {
     this.trace(`→ ${commands.map((args) => args.join(' ')).join(' | ')}`);
     this.#waiting.push(...commands.map(() => onReply));
     this.tcp.send(commands.map(encodeCommand).join(''));
-    this.#bePatient(PATIENCE_MS);
+    this.bePatient(PATIENCE_MS);
   }
 
-  #bePatient(ms: number): void {
+  bePatient(ms: number): void {
     const untilMs = this.#site.sim.scheduler.nowMs + ms;
     if (untilMs <= this.#patientUntilMs) return;
     this.#patientUntilMs = untilMs;
@@ -77,7 +77,7 @@ export class Connection implements Reader {
 
   readLater(ms: number): void {
     this.tcp.stopReading();
-    this.#bePatient(ms + PATIENCE_MS);
+    this.bePatient(ms + PATIENCE_MS);
     this.after(ms, () => this.tcp.readOn());
   }
 
@@ -107,19 +107,41 @@ export class Connection implements Reader {
 
 /** Pushes a few jobs every `gapMs` on average, without waiting for the replies. */
 export function produce(site: Site, gapMs: number, former?: Connection): void {
-  const { ledger, prng, sim } = site;
+  const { prng, sim } = site;
   if (site.isStopped()) return former?.leave();
   if (prng.chance(0.05)) former?.leave();
   const connection = former?.tcp.hasLeft === false ? former : Connection.open(site);
-  const key = prng.pick([...LISTS, ...SORTED_SETS]);
-  const jobs = Array.from({ length: 1 + prng.below(5) }, () => ledger.newJob(key));
-  const args = LISTS.includes(key)
-    ? [prng.pick(['LPUSH', 'RPUSH']), key, ...jobs]
-    : ['ZADD', key, ...jobs.flatMap((job) => [String(prng.below(8) / 2), job])];
-  connection?.send([args], (reply) => {
-    if (typeof reply === 'number') ledger.pushed(args);
-  });
+  if (connection !== undefined) push(site, connection, prng.pick([...LISTS, ...SORTED_SETS]));
   sim.scheduler.after(2 * gapMs * prng.unit(), () => produce(site, gapMs, connection));
+}
+
+export function push({ ledger, prng }: Site, connection: Connection, key: string, then?: () => void): void {
+  const jobs = Array.from({ length: 1 + prng.below(5) }, () => ledger.newJob(key));
+  const args = [...SORTED_SETS, IDLE_SORTED_SET].includes(key)
+    ? ['ZADD', key, ...jobs.flatMap((job) => [String(prng.below(8) / 2), job])]
+    : [prng.pick(['LPUSH', 'RPUSH']), key, ...jobs];
+  connection.send([args], (reply) => {
+    if (typeof reply === 'number') ledger.pushed(args);
+    then?.();
+  });
+}
+
+/** Connects a worker that waits for one of the idle keys, and leaves after its reply. */
+export function waitIdly(site: Site, life: Life): void {
+  const connection = new Connection(site, life);
+  const pop = site.prng.pick([
+    ['BLPOP', IDLE_LIST, '0'],
+    ['BRPOP', IDLE_LIST, '0'],
+    ['BLMPOP', '0', '1', IDLE_LIST, 'LEFT', 'COUNT', '2'],
+    ['BZPOPMIN', IDLE_SORTED_SET, '0'],
+    ['BZPOPMAX', IDLE_SORTED_SET, '0'],
+    ['BZMPOP', '0', '1', IDLE_SORTED_SET, 'MAX', 'COUNT', '2'],
+  ]);
+  connection.send([pop], (reply) => {
+    site.ledger.received(connection.route, reply);
+    connection.leave();
+  });
+  if (site.prng.chance(0.5)) connection.bePatient(LONG_PAUSE_MS + PATIENCE_MS);
 }
 
 /** Keys that a command takes from. So each key is either always covered by `reliable-pops`, or never. */
