@@ -44,7 +44,7 @@ test(
   },
 );
 
-test('a job that was popped for a node that died goes back at its restart, and one that it delivered does not', async () => {
+test('a job that was popped for a node that died goes back, and one that it delivered does not', async () => {
   const cluster = await startCluster();
   const [leader, [follower]] = [await cluster.leader(), await cluster.followers()];
   await leader.ask('RPUSH', 'q', 'delivered');

@@ -28,10 +28,10 @@ test('no delivered job comes back after a node has lost its page cache without a
 test('a job that was popped for the client of a killed node goes back, which the log says', async (context) => {
   needs(context, 'Linux');
   const cluster = await startCluster({ nodes: 3 });
-  const leader = await cluster.leader();
-  const follower = cluster.nodes.find((node) => node !== leader)!;
-  // On a busy machine the leader may end the frozen node's wait before the push; then nothing is popped.
+  const [leader, successor, follower] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+  // On a busy machine the leader may end the frozen node's wait before the push, or return the job itself.
   await until('a pop that the follower has not applied', async () => {
+    await cluster.lead(leader);
     await leader.ask('DEL', 'queue');
     const worker = await follower.connect();
     const popped = worker.send('BLPOP', 'queue', 0).catch(() => 'closed');
@@ -40,6 +40,9 @@ test('a job that was popped for the client of a killed node goes back, which the
     await follower.ask('SET', 'after', 'the wait');
     follower.running.kill('SIGSTOP');
     await leader.ask('RPUSH', 'queue', 'job');
+    // A new leader does not return the job, so that is left to the follower.
+    await leader.ask('HOLDFAST', 'TRANSFER', successor.name);
+    await until('the job is not kept', async () => (await leader.info('stats')).get('kept_pops') === '0');
     const isTaken = (await leader.ask('LLEN', 'queue')) === 0;
     await follower.kill9();
     const isUnanswered = (await popped) === 'closed';
