@@ -627,6 +627,7 @@ export class Engine implements ApplyHost {
 
   beginEntry(committed: CommittedEntry): Uint8Array {
     this.logClock.observe(committed.timeMs);
+    this.reads.beforeEntry(committed);
     const bytes = this.#resolver.begin(committed);
     // Entries from consensus may share a buffer; those of this node have their own.
     this.machine.ownsEntry =
@@ -643,7 +644,7 @@ export class Engine implements ApplyHost {
       this.#options.host.compared();
     }
     this.#snapshotWriter?.endEntry();
-    this.reads.onEntry(committed);
+    this.reads.onApplied();
   }
 
   endEntries(): void {

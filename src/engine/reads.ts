@@ -216,15 +216,17 @@ export class Reads {
     this.hurry();
   };
 
-  /** Serves the tickets that waited for this entry, which is applied now. */
-  onEntry({ index, proposal, takenMs, committedMs }: CommittedEntry): void {
+  /**
+   * Serves the tickets that ride on this entry, before it is applied. So an XREAD of new entries still gets the one that
+   * another connection has added right after it.
+   */
+  beforeEntry({ index, proposal, takenMs, committedMs }: CommittedEntry): void {
     if (proposal !== 0) this.#commitsQuickly = committedMs - takenMs <= QUICK_COMMIT_MS;
     const ride = this.#ride;
-    if (ride?.id === proposal) {
-      this.#ride = undefined;
-      this.#rideTimer?.cancel();
-      this.#confirm(ride, index, this.#logClock.nowMs());
-    }
+    if (ride?.id !== proposal) return;
+    this.#ride = undefined;
+    this.#rideTimer?.cancel();
+    this.#confirm(ride, index - 1, this.#logClock.nowMs());
     this.onApplied();
   }
 

@@ -98,6 +98,17 @@ describe('on a leader without a lease', () => {
     expect([requests(), reader.take()]).toEqual([0, ':0\r\n']);
   });
 
+  test('a read that rides on an entry comes before its writes', () => {
+    const { node, reader, writer, requests } = setUp();
+    node.clock.holdsTurns = true;
+    reader.send('XREAD BLOCK 0 STREAMS s $');
+    writer.send('XADD s 1-1 f v');
+    node.clock.holdsTurns = false;
+    node.clock.endTurn();
+    node.commitAll();
+    expect([requests(), reader.take()]).toEqual([0, expect.stringContaining('1-1')]);
+  });
+
   test('an entry confirms no read that arrived after it had left', () => {
     const { node, reader, readAndWrite } = setUp();
     readAndWrite();
@@ -131,7 +142,7 @@ describe('on a leader without a lease', () => {
   test('no round rides while commits are slow', () => {
     const { node, requests, readAndWrite } = setUp();
     const entry = { index: 0, term: 1, timeMs: 0, proposal: 1, bytes: new Uint8Array(0), persistedMs: 0 };
-    node.engine.reads.onEntry({ ...entry, takenMs: 0, committedMs: QUICK_COMMIT_MS + 1 });
+    node.engine.reads.beforeEntry({ ...entry, takenMs: 0, committedMs: QUICK_COMMIT_MS + 1 });
     readAndWrite();
     expect(requests()).toBe(1);
   });

@@ -287,7 +287,7 @@ export class Simulator {
       electionTicks: 6 + prng.below(8),
       heartbeatTicks: 1 + prng.below(2),
       leaseDriftMs: 10,
-      readConsistency: prng.chance(0.8) ? 'lease' : 'quorum',
+      readConsistency: prng.chance(0.5) ? 'lease' : 'quorum',
       ...options.timing,
     };
     this.settings = settingsOf(options);
