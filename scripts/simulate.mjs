@@ -2,7 +2,7 @@
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
 //                       [--shards] [--standby] [--founding] [--documents] [--tier] [--odd-member | --sick] [--order]
-//                       [--pops] [--priorities] [--options JSON] [--trace] [--commit-check]
+//                       [--pops] [--pauses] [--priorities] [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -20,6 +20,7 @@
 // --priorities gives the members of a single cluster priorities, and checks each return of the leadership.
 // --order adds long pipelines on followers, and checks of the rules of order, to every run of a single cluster.
 // --pops adds workers of job queues, some of which `reliable-pops` covers, to a single cluster.
+// --pauses adds an operator who pauses the writes of all members to a single cluster.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -51,6 +52,7 @@ const { values, positionals } = parseArgs({
     priorities: { type: 'boolean', default: false },
     order: { type: 'boolean', default: false },
     pops: { type: 'boolean', default: false },
+    pauses: { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     'one-bug': { type: 'string' },
@@ -90,6 +92,14 @@ if (values['odd-member']) options.oddMember = true;
 if (values.sick) options.sick = true;
 if (values.priorities) options.priorities ??= true;
 if (values.order) options.order = true;
+if (values.pauses) options.pauses ??= true;
+if (
+  options.pauses &&
+  ['shards', 'standby', 'founding', 'documents', 'oddMember', 'sick'].some((name) => options[name])
+) {
+  console.error('--pauses goes only with --tier, --order and --pops');
+  process.exit(2);
+}
 if (values.pops) options.pops ??= true;
 if (options.pops && ['shards', 'standby', 'founding', 'documents', 'oddMember', 'sick'].some((name) => options[name])) {
   console.error('--pops goes only with --tier and --order');

@@ -364,7 +364,8 @@ named by --from, and must be able to reach that address. From shards, into a Red
 command holds a copy of database 0 and writes to all masters as a client; it stops if slots move or a master is lost.
 
 To cut over, type 'cut over' and Enter, or send kill -USR2; --cut-over does it as soon as the lag is small. Writes are
-then paused on all members. The command exits with 0 once the target has the last one and takes writes.
+then paused on all members. The command exits with 0 once the target has the last one and takes writes. From then on
+the source answers READONLY, until you send it HOLDFAST WRITABLE.
 
 ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
   --check               only check both sides, and list what could not be tried; changes nothing. Every export checks first

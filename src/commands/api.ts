@@ -14,6 +14,7 @@ import type { RoleApi, TopologyApi } from './cluster/topology.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { PublishedRecord } from './holdfast/publishing.ts';
 import type { Migration } from './keys/migration.ts';
+import type { PauseMode } from './pause/cluster-pause.ts';
 import type { MemoryFigures } from './server/memory-figures.ts';
 import type { ReplicaApi } from './server/replica-api.ts';
 import type {
@@ -350,13 +351,18 @@ export interface ClientsApi {
   unblock(session: SessionApi, reply: Reply, id: number, withError: boolean, write: LateReply<number | string>): void;
 }
 
+export interface PauseRequest {
+  readonly mode: PauseMode;
+  readonly durationMs: number;
+  /** Concerns only this node's clients, whatever `admin-scope` is. */
+  readonly isOfNode: boolean;
+}
+
+/** CLIENT PAUSE and CLIENT UNPAUSE. Both methods reply, perhaps later. */
 export interface PauseApi {
-  /**
-   * Makes the commands of this node's clients wait, or only their writes. Calls `done` once none of their earlier
-   * writes is under way.
-   */
-  begin(untilMonotonicMs: number, writesOnly: boolean, done: () => void): void;
-  end(): void;
+  begin(session: SessionApi, reply: Reply, request: PauseRequest): void;
+  /** Ends this node's own pause, and that of all members. */
+  end(session: SessionApi, reply: Reply): void;
 }
 
 export interface AccessApi {

@@ -54,6 +54,8 @@ export interface RoleRules {
   readonly writeRefusal: string | undefined;
   /** True if the cluster's slots must stay as they are, since a cluster in another region has the same ones. */
   readonly isPaired: boolean;
+  /** True unless the cluster is a standby, or has given way to one. It may refuse writes all the same. */
+  readonly isPrimary: boolean;
   /** True if a failover has replaced the cluster, so that it neither takes writes nor receives them. */
   readonly isFenced: boolean;
   /** True while the data are only a part of a copy. */
@@ -79,6 +81,7 @@ export const EVERY_SLOT: SlotRules = {
 export const ALWAYS_WRITABLE: RoleRules = {
   writeRefusal: undefined,
   isPaired: false,
+  isPrimary: true,
   isFenced: false,
   isCopying: false,
   refusalOf: () => undefined,

@@ -30,6 +30,8 @@ export class RecordReplies implements ApplySink {
   isOrphaned = false;
   /** Replies to this node's clients since the reader last set this to 0. */
   answered = 0;
+  /** Takes the records of this process's clients that a pause holds back. Set by the server. */
+  onHeld: ((record: RecordView) => void) | undefined;
 
   constructor(options: Options, backlog: ClientBacklog, forwards: OutboundForwards, internal: InternalRecords) {
     this.#options = options;
@@ -52,14 +54,23 @@ export class RecordReplies implements ApplySink {
       !isBefore({ index: machine.appliedIndex + 1, record: machine.recordsBegun - 1 }, previous.unanswered);
   }
 
-  begin(record: RecordView): Reply | undefined {
+  /** Settles the forward that the record was in. Returns whether the record is this process's. */
+  #reached(record: RecordView): boolean {
     this.#backlog.records++;
     this.#noteClient(record);
-    if (!this.isForOwnClient) return undefined;
-    this.#session = record.session;
-    if (!this.#forwards.isEmpty)
+    if (this.isForOwnClient && !this.#forwards.isEmpty)
       for (const waiters of this.#forwards.applied(record.session, record.sequence))
         this.fail(waiters, Errors.uncertain);
+    return this.isForOwnClient;
+  }
+
+  held(record: RecordView): void {
+    if (this.#reached(record)) this.onHeld?.(record);
+  }
+
+  begin(record: RecordView): Reply | undefined {
+    if (!this.#reached(record)) return undefined;
+    this.#session = record.session;
     if (record.session === 0) return this.#internalReply;
     return this.#options.host.beginReply(record.session, record.sequence, record.protocol);
   }

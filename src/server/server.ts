@@ -237,7 +237,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Call it once, before anything else. */
   attach(engine: Engine): void {
     this.#engine = engine;
-    this.services = [...this.options.services.map((start) => start(this)), this.pops];
+    this.services = [...this.options.services.map((start) => start(this)), this.pops, this.pause];
+    engine.sink.onHeld = (record) => this.pause.held.add(record);
     engine.machine.scripting.stats = this.stats;
     engine.machine.onCut = this.#cuts.report;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
@@ -718,7 +719,6 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.config.cron();
     this.#versionNews.cron();
     this.#accessReports.review();
-    this.pause.cron(now);
     const { derivedBytes, vacantBytes } = this.engine;
     const usedBytes = this.engine.machine.bootstrapped ? this.keyspace.usedBytes + derivedBytes - vacantBytes : 0;
     if (usedBytes > this.memoryPeak) {
@@ -752,7 +752,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {
         const isQuiet = now - session.lastActiveMs > values.timeout * 1000 && session.order.pendingWrites === 0;
-        if (isQuiet && !this.blocked.has(session.id) && !this.#listens(session)) session.close();
+        const waits = this.blocked.has(session.id) || this.pause.has(session.id);
+        if (isQuiet && !waits && !this.#listens(session)) session.close();
       }
     }
     this.flush();

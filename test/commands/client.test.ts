@@ -121,8 +121,11 @@ describe('CLIENT about all connections', () => {
     const node = new SessionHarness();
     node.run('client', 'pause', '100');
     node.run('client', 'pause', '200', 'write');
+    node.run('client', 'pause', '300', 'node');
+    node.run('client', 'pause', '400', 'write', 'node');
     node.run('client', 'unpause');
-    expect(node.server.calls).toEqual(['pause 5100 false', 'pause 5200 true', 'unpause']);
+    const calls = ['pause 100 all', 'pause 200 write', 'pause 300 all node', 'pause 400 write node', 'unpause'];
+    expect(node.server.calls).toEqual(calls);
   });
 
   test('UNBLOCK answers whether the client was blocked', () => {

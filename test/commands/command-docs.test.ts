@@ -74,6 +74,7 @@ const AS_IN_VALKEY: ReadonlySet<string> = new Set([
 /** Parts of the other server's grammar that Holdfast's has otherwise. */
 const DIFFERENCES: ReadonlyArray<readonly [commands: string, theirs: string | RegExp, ours: string, reason: string]> = [
   ['debug', '', '<string> [{<string>}]', 'Redis describes no arguments'],
+  ['client|pause', /$/, ' [NODE]', 'a pause may concern one member only'],
   ['replconf', '', '[{<string> <string>}]', 'Redis describes no arguments'],
   ['delex set', /(IFDEQ|IFDNE) <integer>/g, '$1 <string>', 'a digest has hexadecimal digits'],
   [

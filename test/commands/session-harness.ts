@@ -11,6 +11,7 @@ import type { WatchApi } from '../../src/commands/api.ts';
 import type {
   ClientsApi,
   ClientInfo,
+  PauseRequest,
   RaftStatus,
   ReadConsistency,
   ReplyMode,
@@ -50,6 +51,7 @@ import { PubSub } from '../../src/server/pubsub/pubsub.ts';
 import { Tracking } from '../../src/server/pubsub/tracking.ts';
 import type { Keyspace } from '../../src/store/keyspace/keyspace.ts';
 import { IN_OLD_FORMS, type Dialect } from './dialects.ts';
+import type { Reply } from '../../src/resp/reply.ts';
 import { parseReply, RecordedReply, type ReplyValue } from './recorded-reply.ts';
 
 export const sessionCommands: readonly CommandSpec[] = [
@@ -449,12 +451,13 @@ export class FakeServer implements ServerApi {
     },
   };
   readonly pause = {
-    begin: (untilMonotonicMs: number, writesOnly: boolean, done: () => void): void => {
-      this.calls.push(`pause ${untilMonotonicMs} ${writesOnly}`);
-      done();
+    begin: (_session: SessionApi, reply: Reply, { durationMs, isOfNode, mode }: PauseRequest): void => {
+      this.calls.push(`pause ${durationMs} ${mode}${isOfNode ? ' node' : ''}`);
+      reply.ok();
     },
-    end: (): void => {
+    end: (_session: SessionApi, reply: Reply): void => {
       this.calls.push('unpause');
+      reply.ok();
     },
   };
   readonly group = {

@@ -56,6 +56,11 @@ const SECTIONS: readonly Section[] = [
       'for good.',
   },
   {
+    title: 'Migration',
+    names: ['writable'],
+    notes: 'See [after the cut-over](migration.md#after-the-cut-over).',
+  },
+  {
     title: 'Shards',
     names: ['shards', 'slots', 'moveslots', 'takeslots', 'replaceshard', 'removeshard'],
     notes:
@@ -69,11 +74,13 @@ const SECTIONS: readonly Section[] = [
 
 /** Subcommands that only Holdfast's own processes send. */
 const INTERNAL: readonly string[] = [
+  'cutover',
   'effect',
   'handover',
   'imported',
   'install',
   'part',
+  'pause',
   'publish',
   'pull',
   'receive',

@@ -67,18 +67,34 @@ describe.skipIf(oracleMissing !== undefined)('an export as a client', () => {
     expect(output).toMatch(/key "a set" differs at .* even after it was sent again/);
   });
 
-  test('fails if a node of the source restarts during the comparison, since it then takes writes', async () => {
+  test('fails if the pause of the source ends during the comparison, and lets writes go on', async () => {
     const [node, target] = await Promise.all([startNode(), startSource()]);
     const proxy = await startProxy([target]);
     const run = startExport(node, proxy, '--as-client');
     await run.says(INVITED);
     proxy.before(/\r\nDUMP\r\n/, async () => {
-      await node.kill9();
-      node.start();
-      await until('a write', async () => (await node.ask('SET', 'late', 1)) === 'OK');
+      await node.ask('CLIENT', 'UNPAUSE');
+      await node.ask('SET', 'late', 1);
     });
     run.kill('SIGUSR2');
     expect(await ended(run, 1)).toMatch(/called off.*the source may have taken writes/);
+    expect(await node.ask('SET', 'later', 1)).toBe('OK');
+  });
+
+  test('keeps the source from taking writes although it restarts during the comparison', async () => {
+    const [node, target] = await Promise.all([startNode(), startSource()]);
+    const proxy = await startProxy([target]);
+    const run = startExport(node, proxy, '--as-client');
+    await run.says(INVITED);
+    let late: Promise<unknown> | undefined;
+    proxy.before(/\r\nDUMP\r\n/, async () => {
+      await node.kill9();
+      node.start();
+      await node.waitReady();
+      late = node.ask('SET', 'late', 1).catch(String);
+    });
+    expect(await cutOver(run)).toContain('HOLDFAST WRITABLE');
+    expect(await late).toContain('READONLY');
   });
 
   test('is refused beforehand if its user may not read the values', async () => {

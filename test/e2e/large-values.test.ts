@@ -36,7 +36,7 @@ test.skipIf(oracleMissing)(
 
     await run(0, 'export', url, '--from', here, '--cut-over');
     expect(await redis.one('EVAL', SUMMARY, 0)).toContain(WHOLE);
-    await node.ask('CLIENT', 'UNPAUSE');
+    await node.ask('HOLDFAST', 'WRITABLE');
 
     await node.ask('FLUSHALL');
     await run(0, 'import', url, '--to', here, '--cut-over');

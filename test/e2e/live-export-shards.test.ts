@@ -34,7 +34,7 @@ describe.skipIf(oracleMissing !== undefined)('a live export', () => {
   beforeAll(async () => void (await target.start(3)));
   beforeEach(async () => {
     await target.renew();
-    onTestFinished(async () => void (await Promise.all(nodes().map((node) => node.ask('CLIENT', 'UNPAUSE')))));
+    onTestFinished(async () => void (await Promise.all(nodes().map((node) => node.ask('HOLDFAST', 'WRITABLE')))));
   });
   afterAll(() => target.dispose());
 

@@ -131,28 +131,27 @@ test.each([1, 3])(
     const [source, target] = await Promise.all([startCluster({ nodes }), startCluster({ nodes: 1 })]);
     await source.node(0).ask('SET', 'brief', 'x', 'PX', 500);
     const run = startImport(source.node(nodes - 1), target);
-    let isOver = false;
     const answered = source.nodes.map(() => 0);
     const writers = source.nodes.map(async (node, place) => {
       const client = await node.connect();
-      // The last ones wait for the end of the pause.
-      while (!isOver)
-        await Promise.all(
-          Array.from(
-            { length: 20 },
-            async () => (await client.ask('RPUSH', `list${place}`, 'x'.repeat(200)), isOver || answered[place]!++),
-          ),
-        );
+      const push = async (): Promise<void> => {
+        await client.ask('RPUSH', `list${place}`, 'x'.repeat(200));
+        answered[place]!++;
+      };
+      // The last ones wait during the cut-over, and are then refused.
+      for (;;) {
+        const results = await Promise.allSettled(Array.from({ length: 20 }, push));
+        const refused = results.find((result) => result.status === 'rejected');
+        if (refused !== undefined) return String(refused.reason);
+      }
     });
     await run.says(/replicating from/);
     await until('writes through every node', () => answered.every((count) => count > 500));
     run.kill('SIGUSR2');
     await expectEnd(run, 0);
-    isOver = true;
+    for (const refusal of await Promise.all(writers)) expect(refusal).toContain('READONLY');
     const there = await Promise.all(answered.map((_, place) => target.node(0).ask('LLEN', `list${place}`)));
     expect(there).toEqual(answered);
-    await Promise.all(source.nodes.map((node) => node.ask('CLIENT', 'UNPAUSE')));
-    await Promise.all(writers);
   },
 );
 
@@ -342,5 +341,14 @@ test.skipIf(oracleMissing !== undefined)(
     await until('the same data', async () =>
       (await target.one('DEBUG', 'DIGEST')).includes(String(await cluster.node(2).ask('DEBUG', 'DIGEST'))),
     );
+    const restarted = cluster.node(1);
+    await restarted.kill9();
+    restarted.start();
+    await cluster.waitReady();
+    for (const node of cluster.nodes)
+      await expect(node.ask('SET', 'late', 1)).rejects.toThrow(/READONLY .*HOLDFAST WRITABLE/);
+    const status = await runHoldfast(['status', '--to', `127.0.0.1:${restarted.port}`]);
+    expect(status.output).toContain(`cut over to 127.0.0.1:${target.port}`);
+    expect([await restarted.ask('HOLDFAST', 'WRITABLE'), await restarted.ask('SET', 'late', 1)]).toEqual(['OK', 'OK']);
   },
 );

@@ -57,7 +57,7 @@ describe.skipIf(oracleMissing !== undefined)('beside a managed service', () => {
   const node = (): TestNode => cluster().node(0);
   const tidyTarget = (): void =>
     onTestFinished(async () => {
-      await node().ask('CLIENT', 'UNPAUSE');
+      await node().ask('HOLDFAST', 'WRITABLE');
       await node().ask('FUNCTION', 'FLUSH');
     });
 
@@ -144,7 +144,7 @@ describe.skipIf(oracleMissing !== undefined)('beside a managed service', () => {
     first.kill('SIGKILL');
     await first.exited;
     await ended(service.startExport(node(), '--cut-over'), 0);
-    await node().ask('CLIENT', 'UNPAUSE');
+    await node().ask('HOLDFAST', 'WRITABLE');
 
     await service.grant(EXPORT_RIGHTS);
     await client.ask('CONFIG', 'SET', 'maxmemory', 1);
@@ -399,7 +399,7 @@ describe.skipIf(oracleMissing !== undefined)('beside a managed service', () => {
       ['CONFIG', 'SET', 'maxmemory', '5mb'],
     ]);
     await ended(service.startExport(node(), '--as-client', '--flush', '--cut-over'), 0);
-    await node().ask('CLIENT', 'UNPAUSE');
+    await node().ask('HOLDFAST', 'WRITABLE');
     expect(await client.ask('FCALL_RO', 'mine', 0)).toBe(7);
     await client.ask('CONFIG', 'SET', 'maxmemory', '5mb', 'maxmemory-policy', 'allkeys-random');
     await node().withClient((own) =>

@@ -54,7 +54,7 @@ describe.skipIf(oracleMissing !== undefined)('a managed service', () => {
     await service.expireToken();
     await writer.ask('SET', 'last', 1);
     await cutOver(outward);
-    await node.ask('CLIENT', 'UNPAUSE');
+    await node.ask('HOLDFAST', 'WRITABLE');
     await expectSameContents(service.servers, [node], `on the way back, with seed ${seed}`);
     for (const client of clients) expect(await client.ask('FCALL_RO', 'everywhere', 0)).toBe(3);
   });

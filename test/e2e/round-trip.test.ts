@@ -124,7 +124,7 @@ describe.for(SERVERS.flatMap((server) => SETTINGS.map((each) => ({ ...server, ..
       const [target, node] = await Promise.all([startServer(), startNode()]);
       const expectExported = async (way: string): Promise<void> => {
         await expectSame(node, target, way);
-        await Promise.all([target.client.ask('FLUSHALL'), node.client.ask('CLIENT', 'UNPAUSE')]);
+        await Promise.all([target.client.ask('FLUSHALL'), node.client.ask('HOLDFAST', 'WRITABLE')]);
       };
       await run(node, commands());
       for (const way of [[], ['--as-client']]) {

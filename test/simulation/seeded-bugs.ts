@@ -11,6 +11,7 @@ import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
 import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
 import { ORDER_BUGS } from './order/seeded-bugs.ts';
+import { PAUSE_BUGS } from './pauses/seeded-bugs.ts';
 import { POPS_BUGS } from './pops/seeded-bugs.ts';
 import { RESTART_BUGS } from './restart-bugs.ts';
 import { SHARD_BUGS } from './shards/seeded-bugs.ts';
@@ -631,6 +632,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...TRY_BUGS,
   ...ORDER_BUGS,
   ...POPS_BUGS,
+  ...PAUSE_BUGS,
   // --- members
   ...MEMBERSHIP_BUGS.map(({ name, breaks }): SeededBug => ({
     name,

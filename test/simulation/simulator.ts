@@ -31,6 +31,7 @@ import { type Life, SimNode, type NodeBugs } from './node.ts';
 import { Order } from './order/order.ts';
 import { Origin } from './origin.ts';
 import { OddMember, withOddMember } from './odd-member.ts';
+import { Pauses, withClusterScope, withPauses } from './pauses/pauses.ts';
 import { Pops, type PopsMode, withoutEviction, withPops } from './pops/pops.ts';
 import { Priorities, type PriorityProfile } from './priorities.ts';
 import { Scheduler } from './scheduler.ts';
@@ -172,6 +173,8 @@ export interface RunOptions extends Sizes {
   readonly order?: boolean;
   /** If set, workers pop jobs, from some queues that `reliable-pops` covers. With true the seed chooses the troubles. */
   readonly pops?: true | PopsMode;
+  /** If set, an operator pauses the writes of all members; `calm`: in a run without faults. */
+  readonly pauses?: true | 'calm';
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: WitnessProfile | false;
   /** If set, the members have priorities. With true the seed chooses them. */
@@ -252,6 +255,7 @@ export class Simulator {
   readonly subscribers: Subscribers;
   readonly order: Order;
   readonly pops: Pops;
+  readonly pauses: Pauses;
   readonly tiers: Tiers;
   readonly odd: OddMember;
   readonly events = new Trace();
@@ -268,7 +272,7 @@ export class Simulator {
   readonly #onTrace: ((line: string) => void) | undefined;
 
   constructor(given: RunOptions) {
-    const options = withPops(withSickNode(withOddMember(given)));
+    const options = withPops(withSickNode(withOddMember(withPauses(given))));
     const { seed, bugs } = options;
     this.seed = seed;
     this.part = options.part;
@@ -290,7 +294,7 @@ export class Simulator {
       readConsistency: prng.chance(0.5) ? 'lease' : 'quorum',
       ...options.timing,
     };
-    this.settings = settingsOf(options);
+    this.settings = options.pauses === undefined ? settingsOf(options) : withClusterScope(settingsOf(options));
     const isPlain = [bugs, options.script, options.part].every((one) => one === undefined);
     this.verdict = options.verdict ?? (isPlain && new Prng(seed, 1082).pick([false, true, true, 'closes'] as const));
     const snapshotPrng = new Prng(seed, 5);
@@ -373,6 +377,7 @@ export class Simulator {
     );
     this.order = new Order(this, options);
     this.pops = new Pops(this, options.pops);
+    this.pauses = new Pauses(this, options);
     if (options.sick !== undefined) scheduleSickNode(this, options.sick);
     options.script?.(this);
   }
@@ -435,6 +440,7 @@ export class Simulator {
       this.#liveness();
       this.#judge();
       this.consumer.check();
+      this.pauses.check();
     } catch (thrown) {
       failure = thrown instanceof Error ? thrown : new Error(String(thrown));
       this.note(`FAILED: ${failure.message}`);
@@ -473,6 +479,7 @@ export class Simulator {
         ...(this.subscribers.enabled ? this.subscribers.counts : {}),
         ...(this.order.enabled ? this.order.counts : {}),
         ...this.pops.ledger.counts,
+        ...(this.pauses.enabled ? this.pauses.counts : {}),
         ...(this.fatal.enabled ? this.fatal.counts : {}),
         ...(this.tiers.enabled ? this.tiers.counts : {}),
         ...(this.odd.enabled ? this.odd.counts : {}),
@@ -503,6 +510,7 @@ export class Simulator {
     this.subscribers.start();
     this.order.start();
     this.pops.start();
+    this.pauses.start();
     this.snapshots.start();
     this.damage.start();
     this.members.start();

@@ -2,11 +2,11 @@
 //
 // What must hold: a cut-over succeeds only if writes have been paused on every part of the source since its last offset
 // was read, and both sides have confirmed their slots and masters after that.
+import { must } from '../../base/assert.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import type { RespAddress, RespClient } from '../../client/resp-client.ts';
 import { bar, rateText, sizeText } from '../../platform/terminal.ts';
 import { infoOf, keysIn } from '../live-server.ts';
-import { clientAddresses } from '../members-command.ts';
 import type { MemoryGuard } from '../memory-guard.ts';
 import type { Destination } from './destination.ts';
 import { addressText, KeptConnections } from './kept-connections.ts';
@@ -15,19 +15,16 @@ import { type Libraries, librariesOf, libraryChanges } from './libraries.ts';
 import { type Feed, LiveCopy, type LiveCopyOptions, sleep } from './live-copy.ts';
 import type { Operator } from './operator.ts';
 import type { Info } from './scan/source-changes.ts';
+import { CUT_OVER_MS_MAX, type WriteStop, writeStopFor } from './write-stop.ts';
 
 const POLL_MS = 500;
 const PAUSED_POLL_MS = 5;
 /** Interval of questions for the slots. */
 const CHECK_MS = 1000;
-/** Longest wait for the last writes. After that the source goes on, and so does the copy. */
-const CUT_OVER_MS_MAX = 30_000;
 const ANSWER_MS_MAX = CUT_OVER_MS_MAX + 10_000;
-/** Time for which writes wait afterwards, so that clients can be pointed elsewhere. */
-const PAUSE_MS = 3_600_000;
 /** Largest lag at which a cut-over begins. */
 const NEAR_MS = 1000;
-/** Interval at which that pause is renewed, which also keeps its connections from being closed as idle. */
+/** Interval at which the pause is renewed, which also keeps its connections from being closed as idle. */
 const RENEW_MS = 10_000;
 /** Longest wait for the last confirmation of the slots. An election takes less. */
 const CONFIRM_MS_MAX = 10_000;
@@ -123,9 +120,8 @@ class CutOver {
   readonly #controls = new KeptConnections(ANSWER_MS_MAX);
   /** Sums of the source's offsets, and when it had them. */
   #offsetSamples: { readonly atMs: number; readonly offset: number }[] = [];
-  /** Nodes that accept writes, during a cut-over. */
-  #writers: readonly RespClient[] = [];
-  #isPaused = false;
+  /** Set from the first try to pause writes until they resume. */
+  #stop: WriteStop | undefined;
   #isCalledOff = false;
   /** Keys by database at the end of the copy. */
   #keysAtEnd = new Map<number, number>();
@@ -181,11 +177,11 @@ class CutOver {
         const reason =
           (await this.#whyUnconfirmed(feeds)) ??
           (await this.#copyLibraries(controls)) ??
-          (await this.#reachWriters(feeds, controls)) ??
           (await this.#pause(feeds, controls));
         if (reason !== undefined) operator.waits(reason);
       } catch (thrown) {
-        const isLost = controls === undefined || [...controls, ...this.#writers].some(({ closed }) => closed);
+        const isLost =
+          controls === undefined || [...controls, ...(this.#stop?.connections ?? [])].some(({ closed }) => closed);
         if (!isLost || !(thrown instanceof OperationalError) || thrown instanceof SlotsMoved) throw thrown;
         operator.noteObstacle(this, errorText(thrown));
       } finally {
@@ -243,28 +239,19 @@ class CutOver {
     return undefined;
   }
 
-  /** Connects to every node that accepts writes, which all Holdfast nodes do. Returns the reason if that fails. */
-  async #reachWriters(feeds: readonly Feed[], controls: readonly RespClient[]): Promise<string | undefined> {
-    const { isHoldfast } = this.#plan;
-    const nodes = await Promise.all(
-      feeds.map(async ({ address }, part) => (isHoldfast ? clientAddresses(address, controls[part]!) : [address])),
-    );
-    const tries = await Promise.allSettled(nodes.flat().map((node) => this.#controls.to(node)));
-    this.#writers = tries.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
-    const failed = tries.find((each) => each.status === 'rejected');
-    return failed && `writes cannot be paused on every node of the source: ${errorText(failed.reason)}`;
-  }
-
   /** Pauses writes, and waits for the copy to end. Returns a reason if the cut-over could not begin. */
   async #pause(feeds: readonly Feed[], controls: readonly RespClient[]): Promise<string | undefined> {
-    const { operator, source, what } = this.#plan;
+    const { isHoldfast, operator, source, what } = this.#plan;
     const copy = this.#copy;
+    const parts = feeds.map(({ address }) => address);
+    const stop = await writeStopFor(parts, isHoldfast, this.#controls);
+    if (typeof stop === 'string') return stop;
     const untilMs = performance.now() + CUT_OVER_MS_MAX;
     const goesOn = (): boolean => !copy.isOver && !this.#isCalledOff && copy.feeds === feeds;
     if (!goesOn()) return undefined;
     try {
-      await this.#pauseWriters(CUT_OVER_MS_MAX + 5000);
-      const reason = await this.#copyLibraries(controls);
+      this.#stop = stop;
+      const reason = (await stop.begin()) ?? (await this.#copyLibraries(controls));
       if (reason !== undefined) return reason;
       copy.isHeld = true;
       const infos = await Promise.all(
@@ -295,65 +282,65 @@ class CutOver {
     return undefined;
   }
 
-  async #pauseWriters(ms: number): Promise<void> {
-    this.#isPaused = true;
-    await Promise.all(this.#writers.map((writer) => writer.ask('CLIENT', 'PAUSE', ms, 'WRITE')));
-  }
-
-  /** Ends the pause, if there is one. */
+  /** Lets writes resume, if they were stopped. */
   async #release(): Promise<void> {
-    if (this.#isPaused)
-      await Promise.all(
-        this.#writers.map((writer) =>
-          writer
-            .ask('CLIENT', 'UNPAUSE')
-            .catch((error: unknown) =>
-              this.#plan.operator.says(`writes may still be paused at ${writer.address}: ${errorText(error)}`),
-            ),
-        ),
-      );
-    this.#isPaused = false;
-    this.#writers = [];
+    const stop = this.#stop;
+    this.#stop = undefined;
+    for (const warning of (await stop?.release()) ?? []) this.#plan.operator.says(warning);
   }
 
-  /** Makes the pause last, and lets the destination compare the keys. Returns its report. */
+  /** Lets the destination compare the keys, and makes the stop of writes last. Returns the report. */
   async finish(): Promise<string> {
-    await this.#confirmPause(this.#plan.what === 'export');
-    if (this.#plan.indexes?.areListed === true) await this.copyListedIndexes();
+    const { destination, indexes, target, what } = this.#plan;
+    const stop = must(this.#stop, 'a copy ends only while writes are stopped');
+    await confirmed(this.#confirmPause(stop), what === 'export');
     // A comparison of all values can take longer than one pause. If a renewal fails, so does the last confirmation.
-    const timer = setInterval(() => void Promise.allSettled([this.#pauseWriters(PAUSE_MS)]), RENEW_MS);
-    const report = await this.#plan.destination.finish(this.#keysAtEnd).finally(() => clearInterval(timer));
-    await this.#confirmPause(true);
-    return report;
+    const timer = setInterval(() => void Promise.allSettled([stop.renew()]), RENEW_MS);
+    try {
+      if (indexes?.areListed === true) await this.copyListedIndexes();
+      const report = await destination.finish(this.#keysAtEnd);
+      await confirmed(this.#confirmPause(stop), true);
+      return `${report}${await confirmed(stop.finish(target.name), true)}`;
+    } finally {
+      clearInterval(timer);
+    }
   }
 
-  /** Renews the pause, and throws unless it has held: a node that has restarted takes writes, and has lost its connection. */
-  async #confirmPause(needsFlush: boolean): Promise<void> {
-    const unconfirmed = await this.#whyNotPaused().catch((thrown: unknown) => {
-      if (!(thrown instanceof OperationalError) || thrown instanceof SlotsMoved) throw thrown;
-      return `the source may have taken writes, since ${errorText(thrown)}`;
-    });
-    if (unconfirmed !== undefined)
-      throw new OperationalError(
-        'PEER',
-        `the cut-over was called off, and writes resume: ${unconfirmed}. Run this command again${needsFlush ? ' with --flush' : ''}`,
-      );
-  }
-
-  async #whyNotPaused(): Promise<string | undefined> {
-    await this.#pauseWriters(PAUSE_MS);
+  /** Renews the pause, and throws unless it has held on the present masters of the same slots. */
+  async #confirmPause(stop: WriteStop): Promise<void> {
+    await stop.renew();
     const untilMs = performance.now() + CONFIRM_MS_MAX;
     let unconfirmed: string | undefined;
     while ((unconfirmed = await this.#whyUnconfirmed(this.#copy.feeds)) !== undefined && performance.now() < untilMs)
       await sleep(POLL_MS);
     // A master may have been replaced while the last writes were applied.
-    const infos = await Promise.all(this.#writers.map((writer) => infoOf(writer, 'replication')));
-    return unconfirmed ?? whyStale(this.#staleFeeds(this.#copy.feeds, infos));
+    const infos = await Promise.all(stop.connections.map((writer) => infoOf(writer, 'replication')));
+    unconfirmed ??= whyStale(this.#staleFeeds(this.#copy.feeds, infos));
+    if (unconfirmed !== undefined) throw new Unconfirmed('PEER', unconfirmed);
   }
 
   async callOff(): Promise<void> {
     this.#isCalledOff = true;
     await this.#release();
+  }
+}
+
+/** Reason to call a cut-over off, although the pause itself has held. */
+class Unconfirmed extends OperationalError {}
+
+/** Returns the result of some last work of the cut-over, or throws that the cut-over was called off. */
+async function confirmed<Result>(work: Promise<Result>, needsFlush: boolean): Promise<Result> {
+  try {
+    return await work;
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError) || thrown instanceof SlotsMoved) throw thrown;
+    const reason =
+      thrown instanceof Unconfirmed ? thrown.message : `the source may have taken writes, since ${errorText(thrown)}`;
+    throw new OperationalError(
+      'PEER',
+      `the cut-over was called off, and writes resume: ${reason}. Run this command again${needsFlush ? ' with --flush' : ''}`,
+      { cause: thrown },
+    );
   }
 }
 

@@ -269,10 +269,7 @@ export class ExportTarget implements Destination {
     const repairs = await this.#compareValues();
     // A key that was missing has hidden a stray one in the first count.
     const report = repairs === '' ? counted : await this.#compareCounts();
-    return (
-      `${report}${repairs}Writes are paused here for an hour. Point the clients at the new servers, then stop the nodes. ` +
-      'To roll back, run CLIENT UNPAUSE on each node'
-    );
+    return `${report}${repairs}`;
   }
 
   /** Throws unless the target has as many keys as the source. Returns the lines of the report about that. */

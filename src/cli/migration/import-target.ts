@@ -273,11 +273,7 @@ export class ImportTarget implements Destination {
         `the key counts differ; check whether another client wrote here during the import, or whether maxmemory evicted keys\n${table}`,
       );
     await this.#onAll(({ cluster }) => cluster.apply([], undefined));
-    return (
-      `cut over: all data of ${source.name} are here${skips ? ', except for what was skipped' : ''}\n${table}\n` +
-      `Writes are paused on every ${source.kind === 'masters' ? 'master' : 'node'} of the source for an hour. Point ` +
-      'the clients here, then stop the source. To roll back, run CLIENT UNPAUSE on each of its nodes'
-    );
+    return `cut over: all data of ${source.name} are here${skips ? ', except for what was skipped' : ''}\n${table}\n`;
   }
 
   close(): void {

@@ -5,15 +5,15 @@ import { greatest } from '../../base/extremes.ts';
 import { CommandRefused, passwordOf, type RespAddress, RespClient, textOf } from '../../client/resp-client.ts';
 import { print, type ProgressLine, sizeText, tableText } from '../../platform/terminal.ts';
 import { databasesOf, infoOf, keysOf } from '../live-server.ts';
-import { clientAddresses, fieldsOf } from '../members-command.ts';
+import { fieldsOf } from '../members-command.ts';
 import { demandEmptyMaster, NEEDS } from './export-target.ts';
+import { KeptConnections } from './kept-connections.ts';
 import type { Operator } from './operator.ts';
+import { CUT_OVER_MS_MAX, type WriteStop, writeStopFor } from './write-stop.ts';
 
 const POLL_MS = 250;
 /** Longest time for the server to reach the member. */
 const REACH_MS_MAX = 60_000;
-const CUT_OVER_MS_MAX = 30_000;
-const PAUSE_MS = 3_600_000;
 /** Consecutive checks without a write under way that end a cut over. */
 const QUIET_CHECKS = 3;
 
@@ -177,39 +177,54 @@ class ReplicaExport {
       : greatest(replicas.map(([, value]) => Number(/behind=(\d+)/.exec(value)?.[1])));
   }
 
-  /** Stalls writes on every member until the server has the last of them, then makes it a master. */
+  /** Stops the writes until the server has the last of them, then makes it a master. */
   async cutOver(): Promise<void> {
-    const members = await Promise.all(
-      (await clientAddresses(this.#from, this.#here)).map((address) => RespClient.connect(address)),
-    );
-    const onAll = (...args: (string | number)[]): Promise<unknown> =>
-      Promise.all(members.map((member) => member.ask(...args)));
+    const stop = await writeStopFor([this.#from], true, new KeptConnections(CUT_OVER_MS_MAX));
+    if (typeof stop === 'string') throw this.#calledOff(stop);
+    const there = this.#there;
+    let mayBeMaster = false;
     try {
-      await onAll('CLIENT', 'PAUSE', PAUSE_MS, 'WRITE');
-      await this.#quiet(members);
-      await this.#expectNoneRefused();
-      const databases = await databasesOf(this.#here);
-      const [ours, theirs] = [await keysOf(this.#here), await keysOf(this.#there)];
-      await this.#there.ask('REPLICAOF', 'NO', 'ONE');
-      for (const name of ['masterauth', 'masteruser']) await this.#there.ask('CONFIG', 'SET', name, '');
-      const rows = Array.from({ length: databases }, (_, db) => [db, ours.get(db) ?? 0, theirs.get(db) ?? 0]).filter(
-        ([, here = 0, there = 0]) => here + there > 0,
-      );
+      const table = await this.#catchUp(stop);
+      // The source must refuse writes before the target can take any.
+      const advice = await stop.finish(there.address);
+      mayBeMaster = true;
+      await there.ask('REPLICAOF', 'NO', 'ONE').catch((thrown: unknown) => {
+        mayBeMaster = !(thrown instanceof CommandRefused);
+        if (!mayBeMaster) throw thrown;
+        const doubt = `${errorText(thrown)}. That server has all data; run REPLICAOF NO ONE there if it is still a replica`;
+        throw new OperationalError('PEER', `${doubt}. ${advice}`, { cause: thrown });
+      });
       this.line.clear();
-      print(
-        `cut over: ${this.#there.address} has all data, and is a master\n` +
-          `${tableText([['database', 'keys here', 'keys there'], ...rows.map((row) => row.map(String))])}`,
-      );
-      print(
-        'Writes are paused here for an hour. Point the clients at the new server, then stop the nodes. To roll ' +
-          'back, run CLIENT UNPAUSE on each node',
-      );
+      print(`cut over: ${there.address} has all data, and is a master\n${table}\n${advice}`);
     } catch (thrown) {
-      await onAll('CLIENT', 'UNPAUSE');
+      if (!mayBeMaster) for (const warning of await stop.release()) print(warning);
       throw thrown;
-    } finally {
-      for (const member of members) member.close();
     }
+    for (const name of ['masterauth', 'masteruser']) await there.ask('CONFIG', 'SET', name, '');
+  }
+
+  /** Pauses writes, and waits until the server has them all. Returns the table of both sides' keys. */
+  async #catchUp(stop: WriteStop): Promise<string> {
+    const reason = await stop.begin();
+    if (reason !== undefined) throw this.#calledOff(reason);
+    // This read is linearizable: afterwards the member has applied every acknowledged write.
+    await this.#here.ask('DBSIZE');
+    await this.#quiet([this.#here, ...stop.connections]);
+    await this.#expectNoneRefused();
+    const databases = await databasesOf(this.#here);
+    const [ours, theirs] = [await keysOf(this.#here), await keysOf(this.#there)];
+    await stop.renew();
+    const rows = Array.from({ length: databases }, (_, db) => [db, ours.get(db) ?? 0, theirs.get(db) ?? 0]).filter(
+      ([, here = 0, there = 0]) => here + there > 0,
+    );
+    return tableText([['database', 'keys here', 'keys there'], ...rows.map((row) => row.map(String))]);
+  }
+
+  #calledOff(reason: string): OperationalError {
+    return new OperationalError(
+      'PEER',
+      `${reason}: writes resume here, and ${this.#there.address} is still replicating. Run this command again`,
+    );
   }
 
   /** Waits until no member has a write under way and the server has everything. */
@@ -229,11 +244,9 @@ class ReplicaExport {
       quiet = isQuiet && (quiet === 0 || now === before) ? quiet + 1 : 0;
       before = now;
       if (performance.now() - startedMs > CUT_OVER_MS_MAX)
-        throw new OperationalError(
-          'PEER',
+        throw this.#calledOff(
           `the target did not catch up within ${CUT_OVER_MS_MAX / 1000} s (the log is at ${now}, ` +
-            `${behind ?? 'all'} bytes are behind): writes resume here, and ${this.#there.address} is still ` +
-            'replicating. Run this command again',
+            `${behind ?? 'all'} bytes are behind)`,
         );
     }
   }

@@ -47,8 +47,8 @@ const HELP = [
   '    Keep this connection when client memory is short.',
   'NO-TOUCH (ON|OFF)',
   '    Commands of this connection leave the access clocks of keys alone.',
-  'PAUSE <milliseconds> [WRITE|ALL]',
-  '    Let the clients of this node, or only their writes, wait.',
+  'PAUSE <milliseconds> [WRITE|ALL] [NODE]',
+  '    Let clients, or only their writes, wait: on the members that admin-scope names, or on this NODE.',
   'REPLY (ON|OFF|SKIP)',
   '    Whether this connection gets replies.',
   'SETINFO (LIB-NAME|LIB-VER) <value>',
@@ -63,7 +63,7 @@ const HELP = [
   'UNBLOCK <id> [TIMEOUT|ERROR]',
   '    Wake a client that waits in a blocking command.',
   'UNPAUSE',
-  '    End CLIENT PAUSE.',
+  '    End CLIENT PAUSE, of this node and of all members.',
 ];
 
 /** Follows Redis 7.2, but only if the client has set any. */
@@ -184,28 +184,18 @@ function maintNotifications(context: CommandContext): void {
 
 function pause(context: CommandContext): void {
   const { args, reply, server, session } = context;
-  if (args.count > 4) return replyWrongForm(context);
-  let writesOnly = false;
-  if (args.count === 4) {
-    writesOnly = args.is(3, 'WRITE');
-    if (!writesOnly && !args.is(3, 'ALL')) return reply.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
-  }
+  const isOfNode = args.count > 3 && args.is(args.count - 1, 'NODE');
+  const count = args.count - Number(isOfNode);
+  if (count > 4) return replyWrongForm(context);
+  const mode = count === 4 && args.is(3, 'WRITE') ? 'write' : 'all';
+  if (count === 4 && mode === 'all' && !args.is(3, 'ALL'))
+    return reply.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
   const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');
   if (timeoutMs === undefined) return;
   if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
   if (timeoutMs + BigInt(Math.floor(server.wallMs())) >= 2n ** 63n) return reply.error('ERR timeout is out of range');
-  const untilMs = server.monotonicMs() + Number(timeoutMs);
-  if (session.inExec) {
-    server.pause.begin(untilMs, writesOnly, () => undefined);
-    return reply.ok();
-  }
-  // Callers that pause writes compare replication offsets next, so the data must stand still before the reply.
-  session.defer((finish) => {
-    server.pause.begin(untilMs, writesOnly, () => {
-      session.deferredReply.ok();
-      finish();
-    });
-  });
+  const durationMs = Math.min(Number(timeoutMs), Number.MAX_SAFE_INTEGER);
+  server.pause.begin(session, reply, { mode, durationMs, isOfNode });
 }
 
 function replyMode({ args, reply, session }: CommandContext): void {
@@ -392,13 +382,13 @@ export const clientCommands: readonly CommandSpec[] = [
         handler: setSwitch((session, on) => (session.noTouch = on)),
       }),
       command('pause', {
-        usage: 'timeout:int [WRITE|ALL]',
+        usage: 'timeout:int [WRITE|ALL] [NODE]',
         arity: -3,
         flags: adminFlags,
         since: '3.0.0',
         summary: 'Lets clients wait for some time',
         ahead: false,
-        outsideLog: { concerns: 'node', catchesUp: false },
+        outsideLog: { concerns: 'node', catchesUp: true },
         handler: pause,
       }),
       command('reply', {
@@ -448,12 +438,9 @@ export const clientCommands: readonly CommandSpec[] = [
         since: '6.2.0',
         summary: 'Ends CLIENT PAUSE',
         complexity: 'O(N) Where N is the number of paused clients',
-        ahead: true,
-        outsideLog: { concerns: 'node', catchesUp: false },
-        handler: ({ reply, server }) => {
-          server.pause.end();
-          reply.ok();
-        },
+        ahead: false,
+        outsideLog: { concerns: 'node', catchesUp: true },
+        handler: ({ reply, server, session }) => server.pause.end(session, reply),
       }),
     ],
   }),

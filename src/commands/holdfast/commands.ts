@@ -8,6 +8,7 @@ import { effectSubcommand } from '../effects/bookkeeping.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { importSubcommands } from '../keys/importing.ts';
 import { PARTS_HELP, partSubcommands } from '../parts/commands.ts';
+import { pauseSubcommand } from '../pause/command.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import { healthReplyFields, MEMBERS_HELP, memberSubcommands, placementReplyFields } from './members.ts';
 import { snapshotSubcommands } from './snapshots.ts';
@@ -195,6 +196,7 @@ export const holdfastCommand = (
       effectSubcommand,
       ...importSubcommands,
       ...partSubcommands(types),
+      pauseSubcommand,
       ...more,
       ...snapshotSubcommands,
       command('transfer', {

@@ -14,6 +14,8 @@ export interface ApplySink extends WaitingSink {
    * `beginWaiting`.
    */
   waits(record: RecordView, timeoutMs: number): void;
+  /** Replaces `begin` and `end` for a record that a pause holds back (held-records.ts). */
+  held?(record: RecordView): void;
   /** Returns the session whose record runs, for session commands inside EXEC. */
   session(): SessionApi | undefined;
   server(): ServerApi | undefined;

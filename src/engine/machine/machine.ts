@@ -33,6 +33,7 @@ import { Errors } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
+import { CLUSTER_PAUSE, ClusterPause } from '../../commands/pause/cluster-pause.ts';
 import { KeptPops } from '../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
@@ -49,7 +50,8 @@ import type { ApplySink } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
 import { confirms, type Divergence, divergenceAfter, isSameDigest, verdictOf } from './checkpoints.ts';
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
-import { applyEvict, applyExpire, applySettings } from './own-records.ts';
+import { holdsBack } from './held-records.ts';
+import { applyEvict, applyExpire, applySettings, stepFailed } from './own-records.ts';
 import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
 import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
@@ -99,7 +101,7 @@ export class Machine implements MachineHost {
   /** Newest published snapshot. */
   readonly publishing = new Publishing();
   /** Blocking commands that found nothing and wait. */
-  readonly waiters: Waiters = new Waiters((key) => this.keptPops.holdsWaiters(key));
+  readonly waiters: Waiters = new Waiters((key) => this.pause.present !== undefined || this.keptPops.holdsWaiters(key));
   readonly keptPops: KeptPops = new KeptPops(this, () => this.waiters.recheckAll());
   readonly watches: Watches = new Watches(this);
   readonly stamps = new Stamps();
@@ -107,6 +109,7 @@ export class Machine implements MachineHost {
   readonly users = new Users();
   readonly clock = new RecordClock();
   readonly definitions = new Definitions(this.stamps);
+  readonly pause: ClusterPause = new ClusterPause(this, () => this.waiters.recheckAll());
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
   readonly slots = NO_RULES.slots;
@@ -198,6 +201,7 @@ export class Machine implements MachineHost {
     this.parts.add(RECORD_CLOCK, this.clock);
     this.parts.add(new Key<MachinePart>('watches'), this.watches);
     this.parts.add(new Key<MachinePart>('kept pops'), this.keptPops);
+    this.parts.add(CLUSTER_PAUSE, this.pause);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
@@ -478,6 +482,7 @@ export class Machine implements MachineHost {
       at = record.end;
       this.#openNumber = number + 1;
       if (record.kind !== RecordKind.checkpoint) this.writtenIndex = index;
+      if (holdsBack(this, record, sink)) continue;
       const { writeRefusal } = role;
       ids.begin();
       if (this.waiters.size > 0) this.waiters.endEarlier(record);
@@ -785,11 +790,6 @@ export class Machine implements MachineHost {
   get checkpoint(): { index: number; digest: Digest } {
     return { index: this.lastCheckpointIndex, digest: this.#checkpointDigest };
   }
-}
-
-function stepFailed(context: CommandContext, error: string): void {
-  context.onStepError?.(`${context.args.latin1(0).slice(0, 64)}: ${error}`);
-  context.reply.error(error);
 }
 
 export function digestText(digest: Digest): string {

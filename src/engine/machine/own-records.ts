@@ -142,3 +142,9 @@ export function applySettings(context: CommandContext, record: RecordView): void
   if (refusal !== undefined) context.reply.error(refusal);
   else context.reply.ok();
 }
+
+/** Ends a node's own transaction at the command that has failed. */
+export function stepFailed(context: CommandContext, error: string): void {
+  context.onStepError?.(`${context.args.latin1(0).slice(0, 64)}: ${error}`);
+  context.reply.error(error);
+}

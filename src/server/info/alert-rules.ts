@@ -285,6 +285,13 @@ function standbyRules({ text, number }: Fields): Rule[] {
       'Send its clients there',
     ],
     [
+      text('cut_over_to') !== '',
+      'cut-over',
+      'warning',
+      `The data of this cluster were cut over to ${text('cut_over_to')}, so it refuses writes`,
+      'Send its clients there and stop it, or go back by HOLDFAST WRITABLE',
+    ],
+    [
       text('follow_link') === 'down',
       'standby-link-down',
       'critical',
@@ -337,6 +344,13 @@ function clusterRules({ text, number, size }: Fields): Rule[] {
       'warning',
       `The data use ${size('used_memory')} of ${humanBytes(memoryBytesMax)}`,
       'Delete data, or raise the limit',
+    ],
+    [
+      number('cluster_pause_left_ms') > 0,
+      'paused',
+      'warning',
+      `${text('cluster_pause') === 'all' ? 'All commands' : 'Writes'} are paused on all members, for ${spanText(number('cluster_pause_left_ms') / 1000)} more`,
+      'CLIENT UNPAUSE on any member ends that',
     ],
     [
       number('raft_refused_records') > 0,

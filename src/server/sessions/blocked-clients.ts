@@ -25,6 +25,7 @@ type Host = Pick<
   | 'log'
   | 'monotonicMs'
   | 'options'
+  | 'pause'
   | 'questions'
   | 'resumeSoon'
   | 'sessions'
@@ -165,6 +166,7 @@ export class BlockedClients {
       session.closing ||
       session.order.idle ||
       session.lastSpec?.flags.includes('blocking') !== true ||
+      this.#server.pause.has(session.id) ||
       this.has(session.id)
     );
   }
@@ -257,7 +259,8 @@ export class BlockedClients {
 
   /** Has the machine run commands again for which an entry has become idle: only a record moves the log's time. */
   #wake(due: readonly WaitingSession[]): void {
-    if (due.length === 0 || this.#isWaking || this.#server.engine.leader === 0) return;
+    const { leader, machine } = this.#server.engine;
+    if (due.length === 0 || this.#isWaking || leader === 0 || machine.pause.present !== undefined) return;
     this.#isWaking = true;
     // After an error the clients are still due at the next comparison.
     this.#submit(due.slice(0, ENDED_MAX), UnblockReason.due, () => (this.#isWaking = false));

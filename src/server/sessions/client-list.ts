@@ -18,6 +18,7 @@ import { shownText } from '../info/auditor.ts';
 import { type Outcome, silenceError } from '../peer-questions.ts';
 import { COUNT, jsonCodec, type Topic } from '../peer-topics.ts';
 import { nodeOf, sessionOf } from './client-ids.ts';
+import { replyLater } from './reply-later.ts';
 import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
@@ -93,7 +94,7 @@ export class ClientList implements ClientsApi {
     const own = this.#ownLines(request);
     const to = this.#othersFor(filter);
     if (to.length === 0) return write(reply, own);
-    this.#replyLater(session, reply, write, (done) =>
+    replyLater(this.#server, session, reply, write, (done) =>
       this.#server.questions.ask(
         LIST,
         request,
@@ -119,7 +120,7 @@ export class ClientList implements ClientsApi {
     };
     const to = this.#othersFor(filter);
     if (to.length === 0) return finish(reply, own);
-    this.#replyLater(session, reply, finish, (done) =>
+    replyLater(this.#server, session, reply, finish, (done) =>
       this.#server.questions.ask(KILL, filter, (outcome) => done(totalOf(own, outcome)), { to }),
     );
   }
@@ -131,7 +132,7 @@ export class ClientList implements ClientsApi {
     const to = this.#othersFor(filter);
     const target = this.byId(id);
     if (to.length > 0)
-      this.#replyLater(session, reply, write, (done) =>
+      replyLater(this.#server, session, reply, write, (done) =>
         this.#server.questions.ask(
           UNBLOCK,
           request,
@@ -140,7 +141,7 @@ export class ClientList implements ClientsApi {
         ),
       );
     else if (target === undefined) write(reply, 0);
-    else this.#replyLater(session, reply, write, (done) => this.#unblockOwn(request, done));
+    else replyLater(this.#server, session, reply, write, (done) => this.#unblockOwn(request, done));
   }
 
   /** Returns the other members on which the filter is applied. */
@@ -196,30 +197,6 @@ export class ClientList implements ClientsApi {
         return `${isNegated ? 'NOT-' : ''}${name} ${text}`;
       });
     this.#server.accounts.audit(session, { event: 'clients', command: `CLIENT ${command}`, filter: shown });
-  }
-
-  /** Replies with the result of `start`. The connection's next commands wait for that. */
-  #replyLater<Result>(
-    session: SessionView,
-    reply: Reply,
-    write: LateReply<Result>,
-    start: (done: (result: Result) => void) => void,
-  ): void {
-    const server = this.#server;
-    if (!session.inExec)
-      return session.defer((finish) =>
-        start((result) => {
-          server.guard(session, () => write(session.deferredReply, result));
-          finish();
-        }),
-      );
-    // EXEC cannot wait, so it leaves a hole in its reply.
-    const hole = session.order.holeInExec(reply);
-    server.options.clock.endOfTurn(() => {
-      if (hole.isTakenBack()) return;
-      start((result) => server.guard(session, () => hole.fill((to) => write(to, result))));
-      server.flush();
-    });
   }
 }
 

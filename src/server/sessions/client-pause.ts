@@ -1,43 +1,138 @@
-// Decides which commands CLIENT PAUSE stalls. A pause of writes stalls everything that may change data or is sent to
-// replicas, as in Redis: also PFCOUNT, PUBLISH, and scripts not declared read-only.
+// Serves CLIENT PAUSE, and decides which commands it stalls. A pause is this node's own, or one of all members, which is
+// machine state (src/commands/pause). Both may be in force at once.
+//
+// What must hold:
+// - OK means that no later write of a client can commit: on this node, or on any member.
+// - A pause that is meant for all members never holds for fewer: it is refused instead.
+// - An operator can always log in and end a pause, since a restart does not.
+import { ADMIN_SCOPES } from '../../base/replicated-settings.ts';
+import { LINK_USER } from '../../commands/acl/users.ts';
+import type { PauseApi, PauseRequest } from '../../commands/api.ts';
+import { replyOutcome } from '../../commands/common/reply-forms.ts';
+import { Errors } from '../../commands/errors.ts';
+import { isPausedWrite, joined, type Pause } from '../../commands/pause/cluster-pause.ts';
+import type { PauseOrder } from '../../commands/pause/command.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
+import { commandVersion } from '../../old/arrivals.ts';
 import type { Args } from '../../resp/args.ts';
+import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
+import type { InfoPart, Service } from '../service.ts';
+import { HeldWrites, logPause } from './held-writes.ts';
+import { replyLater } from './reply-later.ts';
+import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
-type Host = Pick<ServerHost, 'after' | 'blocked' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
+type Host = Pick<
+  ServerHost,
+  | 'after'
+  | 'blocked'
+  | 'engine'
+  | 'fail'
+  | 'flush'
+  | 'group'
+  | 'guard'
+  | 'log'
+  | 'monotonicMs'
+  | 'options'
+  | 'resumeSoon'
+  | 'sessions'
+>;
 
 /** Interval between checks for writes under way. */
 const POLL_MS = 5;
+const ONE_NODE_HINT = 'Nothing is paused; add NODE to pause only the clients of this node';
 
-export class ClientPause {
+/** Returns whether even a pause of all commands lets this one pass. */
+function isForOperators({ flags, group, name }: CommandSpec): boolean {
+  if (name === 'pause' || name === 'unpause' || flags.includes('no_auth')) return true;
+  return group === 'holdfast' && flags.includes('admin');
+}
+
+export class ClientPause implements PauseApi, Service {
   readonly #server: Host;
-  #untilMs = 0;
-  #isOfWrites = false;
-  /** Clients whose next command waits. Some may be gone. */
+  readonly held: HeldWrites;
+  /** Pause of this node alone, with its deadline on the monotonic clock. */
+  #own: Pause | undefined;
+  /** Clients whose next command waits for the end of a pause, the earliest first. Some may be gone. */
   readonly #waiting = new Set<number>();
+  /** Clients whose next command waits only until held records, or their own order to pause, are in the log. */
+  readonly #delayed = new Set<number>();
+  /** Client of each order that is on its way through the log. */
+  readonly #ordering: number[] = [];
+  /** Pause of all members by which the waiting clients were last judged. */
+  #judgedBy: Pause | undefined;
+  #isEnding = false;
 
   constructor(server: Host) {
     this.#server = server;
+    this.held = new HeldWrites(server);
   }
 
-  /** Begins a pause, or makes the present one longer or stricter. */
-  begin(untilMs: number, isOfWrites: boolean, done: () => void): void {
-    const isInForce = this.#isInForce;
-    this.#isOfWrites = isOfWrites && (!isInForce || this.#isOfWrites);
-    this.#untilMs = isInForce ? Math.max(this.#untilMs, untilMs) : untilMs;
-    this.#whenAnswered(untilMs, done);
+  // --- Orders
+
+  begin(session: SessionView, reply: Reply, { durationMs, isOfNode, mode }: PauseRequest): void {
+    const { engine, log } = this.#server;
+    if (isOfNode || !this.#isScopeCluster) {
+      const untilMs = this.#server.monotonicMs() + durationMs;
+      this.#own = joined(this.#ownInForce, { mode, untilMs, cutOver: '' });
+      if (session.inExec) return reply.ok();
+      // Callers that pause writes compare replication offsets next, so the data must stand still before the reply.
+      return replyLater(this.#server, session, reply, replyOutcome, (done) =>
+        this.#whenAnswered(untilMs, () => done(undefined)),
+      );
+    }
+    const refusal = engine.loading ? Errors.loading : this.#versionRefusal;
+    if (refusal !== undefined) return reply.error(`${refusal}. ${ONE_NODE_HINT}`);
+    log.info({ client: session.socket.remoteAddr, mode, durationMs }, 'a client pauses the clients of all members');
+    this.#order(session, reply, [mode, durationMs]);
   }
 
-  get #isInForce(): boolean {
-    return this.#untilMs !== 0 && this.#server.monotonicMs() < this.#untilMs;
+  end(session: SessionView, reply: Reply): void {
+    const { engine } = this.#server;
+    this.#own = undefined;
+    this.#resume(this.#waiting);
+    if (engine.machine.pause.present === undefined && !this.#isScopeCluster) return reply.ok();
+    if (engine.loading) return reply.error(`${Errors.loading}. Only the pause of this node has ended`);
+    if (this.#versionRefusal !== undefined) return reply.ok();
+    this.#order(session, reply, ['END']);
+  }
+
+  /** Cluster mode makes no difference: tools that visit each node pause the same shard again, which does no harm. */
+  get #isScopeCluster(): boolean {
+    const { engine, options } = this.#server;
+    const scope = engine.loading
+      ? options.config.values['admin-scope']
+      : ADMIN_SCOPES[engine.machine.settings['admin-scope']];
+    return scope === 'cluster';
+  }
+
+  get #versionRefusal(): string | undefined {
+    return this.#server.engine.logVersion.refusal(commandVersion('holdfast|pause', true), 'client|pause');
+  }
+
+  #order(session: SessionView, reply: Reply, order: PauseOrder): void {
+    const { engine, group } = this.#server;
+    // The commands behind an EXEC do not wait for a hole in its reply, and must not overtake the order.
+    this.#ordering.push(session.id);
+    const write = (to: Reply, error: string | undefined): void => replyOutcome(to, error && group.explain(error));
+    const ended = (): void => {
+      this.#ordering.splice(this.#ordering.indexOf(session.id), 1);
+      this.#resume(this.#delayed);
+    };
+    const start = (done: (error: string | undefined) => void): void =>
+      logPause(engine, order, (error) => {
+        ended();
+        done(error);
+      });
+    replyLater(this.#server, session, reply, write, start, ended);
   }
 
   /** Calls `done` when this node's clients have the answers to their writes under way, at the latest at `untilMs`. */
   #whenAnswered(untilMs: number, done: () => void): void {
     const { blocked, sessions } = this.#server;
     for (const session of sessions.values()) {
-      if (session.order.pendingWrites === 0 || blocked.has(session.id)) continue;
+      if (session.order.pendingWrites === 0 || blocked.has(session.id) || this.held.has(session.id)) continue;
       if (this.#server.monotonicMs() >= untilMs) break;
       this.#server.after(POLL_MS, () => this.#whenAnswered(untilMs, done));
       return;
@@ -45,40 +140,109 @@ export class ClientPause {
     done();
   }
 
-  end(): void {
-    this.#untilMs = 0;
-    this.#waiting.clear();
-    for (const session of this.#server.sessions.values()) this.#server.resumeSoon(session);
+  // --- Stalls
+
+  get #ownInForce(): Pause | undefined {
+    return this.#own !== undefined && this.#server.monotonicMs() < this.#own.untilMs ? this.#own : undefined;
   }
 
-  cron(nowMs: number): void {
-    if (this.#untilMs !== 0 && nowMs >= this.#untilMs) this.end();
+  /** The leader's clock ends a pause. Without a leader this node's does, since reads may need no majority. */
+  get #sharedInForce(): Pause | undefined {
+    const { leader, logClock, machine } = this.#server.engine;
+    const { present } = machine.pause;
+    return present !== undefined && (leader !== 0 || logClock.nowMs() < present.untilMs) ? present : undefined;
   }
 
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
-    if (!this.#isInForce || !this.#concerns(session, spec, args)) return false;
-    this.#waiting.add(session.id);
+    const { held } = this;
+    const isQuiet = this.#own === undefined && this.#server.engine.machine.pause.present === undefined;
+    if (isQuiet && held.isIdle && this.#ordering.length === 0) return false;
+    const { id } = session;
+    const shared = this.#sharedInForce;
+    const isPaused = [this.#ownInForce, shared].some((pause) => pause && this.#concerns(pause, session, spec, args));
+    const isLogged = spec.class === 'write' || spec.name === 'exec';
+    if (isPaused) {
+      if (shared !== this.#judgedBy) this.#resume(this.#waiting);
+      this.#judgedBy = shared;
+      this.#waiting.add(id);
+    } else {
+      this.#waiting.delete(id);
+      if (!this.#ordering.includes(id) && !held.has(id) && (held.isComplete || !isLogged)) return false;
+      this.#delayed.add(id);
+    }
     session.outdateTickets();
     return true;
   }
 
+  #concerns({ mode }: Pause, { account, modes, transaction }: SessionView, spec: CommandSpec, args: Args): boolean {
+    const { scripting } = this.#server.engine.machine;
+    // Other shards, snapshotters and replicas are no clients.
+    if (account.number === LINK_USER.number || (modes & SessionMode.replica) !== 0) return false;
+    if (mode === 'all' && !isForOperators(spec)) return true;
+    if (spec.name === 'exec')
+      return transaction.some((queued, queuedArgs) => isPausedWrite(queued, queuedArgs, scripting));
+    return !transaction.active && isPausedWrite(spec, args, scripting);
+  }
+
+  /** Returns whether the client waits for the end of a pause. */
   has(session: number): boolean {
-    return this.#waiting.has(session);
+    return this.#waiting.has(session) || (this.held.has(session) && this.#sharedInForce !== undefined);
   }
 
   get size(): number {
-    for (const id of this.#waiting) if (!this.#server.sessions.has(id)) this.#waiting.delete(id);
-    return this.#waiting.size;
+    const { sessions } = this.#server;
+    const ids = new Set([...this.#waiting, ...this.held.sessions]);
+    return [...ids].filter((id) => sessions.has(id) && this.has(id)).length;
   }
 
-  #concerns({ transaction }: SessionView, spec: CommandSpec, args: Args): boolean {
-    if (!this.#isOfWrites) return spec.name !== 'unpause' && spec.name !== 'pause';
-    if (spec.name === 'exec') return transaction.some((queued, queuedArgs) => this.#mayWrite(queued, queuedArgs));
-    return !transaction.active && this.#mayWrite(spec, args);
+  /** Has the stalled commands judged again. */
+  #resume(ids: Set<number>): void {
+    for (const id of ids) {
+      const session = this.#server.sessions.get(id);
+      if (session !== undefined) this.#server.resumeSoon(session);
+    }
+    ids.clear();
   }
 
-  #mayWrite({ flags, writesWhen }: CommandSpec, args: Args): boolean {
-    if (writesWhen !== undefined) return writesWhen(args, this.#server.engine.machine.scripting);
-    return flags.includes('write') || flags.includes('may_replicate');
+  // --- Service
+
+  applied(): void {
+    if (!this.held.isIdle) this.held.proceed(this.#ownInForce !== undefined);
+    if (this.#delayed.size > 0 && this.held.isComplete) this.#resume(this.#delayed);
+    if (this.#waiting.size > 0 && this.#sharedInForce !== this.#judgedBy) this.#resume(this.#waiting);
   }
+
+  tick(): void {
+    const { engine, sessions } = this.#server;
+    if (this.#own !== this.#ownInForce) {
+      this.#own = undefined;
+      this.#resume(this.#waiting);
+    }
+    for (const id of this.#waiting) if (!sessions.has(id)) this.#waiting.delete(id);
+    this.held.retry((this.#sharedInForce ?? this.#own) !== undefined);
+    this.applied();
+    const { present } = engine.machine.pause;
+    if (present === undefined || this.#isEnding || !engine.isLeader || engine.logClock.nowMs() < present.untilMs)
+      return;
+    // Only a record ends a pause. No member has the number 0.
+    this.#isEnding = true;
+    logPause(engine, ['SYNC', 0], () => (this.#isEnding = false));
+  }
+
+  readonly info: readonly InfoPart[] = [
+    {
+      section: 'raft',
+      fields: () => {
+        const [own, shared] = [this.#ownInForce, this.#sharedInForce];
+        const leftMs = (pause: Pause | undefined, nowMs: number): number =>
+          pause === undefined ? 0 : Math.max(0, Math.ceil(pause.untilMs - nowMs));
+        return [
+          ['cluster_pause', shared?.mode ?? 'none'],
+          ['cluster_pause_left_ms', leftMs(shared, this.#server.engine.logClock.nowMs())],
+          ['node_pause', own?.mode ?? 'none'],
+          ['node_pause_left_ms', leftMs(own, this.#server.monotonicMs())],
+        ];
+      },
+    },
+  ];
 }

@@ -290,8 +290,12 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
       ['HOLDFAST', 'CHANGES', 'FROM', Date.now(), 'COUNT', COUNT, 'MATCH', '*k*1*', 'VALUES'],
     ),
 
-  ...unmeasured(OF_MEMBERS, 'holdfast', 'addnode divergence finishupgrade movenode removenode refuse resize transfer'),
-  ...unmeasured(OF_CLUSTERS, 'holdfast', 'effect follow link promote pull step'),
+  ...unmeasured(
+    OF_MEMBERS,
+    'holdfast',
+    'addnode divergence finishupgrade movenode pause removenode refuse resize transfer',
+  ),
+  ...unmeasured(OF_CLUSTERS, 'holdfast', 'cutover effect follow link promote pull step writable'),
   ...unmeasured(
     OF_SHARDS,
     'holdfast',

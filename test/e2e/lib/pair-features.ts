@@ -262,7 +262,9 @@ function replica(world: World): Feature {
       for (const cluster of world.clusters) await expectSame(replicas.get(cluster)!, cluster.node(0));
     },
     async end() {
-      const [target, node] = [await start(), world.cluster(0).node(0)];
+      const role = (await world.cluster(0).node(0).info('following')).get('follow_role');
+      // After a switchover the second cluster takes the writes.
+      const [target, node] = [await start(), world.cluster(role === 'follower' ? 1 : 0).node(0)];
       await world.run('export', `redis://${addressOf(target)}`, '--cut-over', ...world.to(node, '--from'));
       if (!node.directives.includes('--shard')) return void (await expectSame(target, node));
       await until('the target to have the keys of all shards', async () => {

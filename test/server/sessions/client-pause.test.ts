@@ -54,7 +54,7 @@ test.each(stalled)('%s waits for the end of the pause, and is counted as blocked
   control.send(`CLIENT LIST ID ${clientId(2)}`);
   expect(control.take()).toMatch(/ flags=b /);
   control.send('CLIENT UNPAUSE');
-  node.clock.endTurn();
+  node.commitAll();
   node.commitAll();
   expect(client.take()).not.toBe('');
   expect(blocked()).toBe(0);
@@ -89,13 +89,13 @@ test('a client that waits and goes is not counted any more', () => {
   expect(blocked()).toBe(0);
 });
 
-test('the answer to CLIENT PAUSE comes once the writes before it are applied', () => {
+test('the answer to a pause of one node comes once the writes before it are applied', () => {
   const node = ManualNode.leader();
   const [control, client, waiting] = [node.connect(), node.connect(), node.connect()];
   waiting.send('BLPOP list 0');
   node.commitAll();
   client.send('SET key 1');
-  control.send('CLIENT PAUSE 60000 WRITE');
+  control.send('CLIENT PAUSE 60000 WRITE NODE');
   node.clock.pass(20);
   expect([client.take(), control.take()]).toEqual(['', '']);
   node.commitAll();
@@ -129,6 +129,7 @@ test('a pause that ends at once is answered, alone and in a transaction that onl
   const node = ManualNode.leader();
   const client = node.connect();
   client.send('CLIENT PAUSE 0', 'MULTI', 'ECHO a', 'CLIENT PAUSE 0', 'ECHO b', 'EXEC');
-  node.clock.endTurn();
+  node.commitAll();
+  node.commitAll();
   expect(client.take()).toBe(`+OK\r\n+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n$1\r\na\r\n+OK\r\n$1\r\nb\r\n`);
 });

@@ -109,7 +109,7 @@ describe('a read takes a new ticket', () => {
 
   test('after CLIENT PAUSE has held it up', () => {
     const { node, client } = follower();
-    client.send('GET n', 'CLIENT PAUSE 100', 'GET n');
+    client.send('GET n', 'CLIENT PAUSE 100 NODE', 'GET n');
     node.answerRead();
     node.clock.pass(200);
     expect(client.take()).toBe(NIL + OK);

@@ -95,6 +95,15 @@ export interface Guests {
   popsDecided(record: RecordView): void;
 }
 
+/** Checker that follows the log beside this one (pauses/pauses.ts). */
+export interface LogWatcher {
+  /** Called when a client's write is applied, with its log time. */
+  wrote(operation: Operation, timeMs: number): void;
+  ownCommand(args: readonly string[]): void;
+  /** Called for each record that a pause holds back. */
+  held(): void;
+}
+
 /** Errors that guarantee that nothing was applied. */
 const DEFINITE_FAILURES = [
   '-REFUSED',
@@ -114,6 +123,7 @@ export class History implements ApplySink {
   readonly once = new OnceChecker(this.model);
   readonly putBacks = new PutBackChecker(this.model);
   guests: Guests | undefined;
+  watcher: LogWatcher | undefined;
   readonly #machine: Machine;
   readonly #writer = new ReplyWriter();
   readonly #args = new Args();
@@ -183,6 +193,11 @@ export class History implements ApplySink {
 
   get digest(): string {
     return digestText(this.#machine.digest());
+  }
+
+  /** Log time of the newest entry that a node has applied. */
+  get timeMs(): number {
+    return this.#machine.timeMs;
   }
 
   get reportedPosition(): number {
@@ -289,6 +304,10 @@ export class History implements ApplySink {
     return this.#writer;
   }
 
+  held(): void {
+    this.watcher?.held();
+  }
+
   session(): undefined {
     return undefined;
   }
@@ -331,6 +350,7 @@ export class History implements ApplySink {
       this.putBacks.popped(operation, reply);
       this.#same(this.model.run(operation.commands[0]!), reply, operation.commands[0]!);
     }
+    if (this.#machine.pause.present !== undefined) return;
     for (const [origin, { commands }] of this.#waiting) {
       const value = this.model.valueNow(commands[0]![1]!);
       if (value !== null)
@@ -362,6 +382,7 @@ export class History implements ApplySink {
     switch (record.kind) {
       case RecordKind.command: {
         const { args } = this.#commandAt(record.bytes, record.payload, record.end);
+        if (record.session === 0) this.watcher?.ownCommand(args);
         if (this.guests?.has(record) === true) this.guests.answered(record, args, reply!);
         else if (record.session !== 0) this.#command(record, args, reply!);
         else if (this.guests?.claimsPutBack(args) !== true) this.putBacks.ownCommand(record, args, reply!);
@@ -518,6 +539,7 @@ export class History implements ApplySink {
         `${describe(operation)} is at ${position}, but ${operation.after} had been answered before it was sent`,
       );
     }
+    this.watcher?.wrote(operation, this.timeMs);
     operation.position = position;
     operation.expected = reply;
     return operation;

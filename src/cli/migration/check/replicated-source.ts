@@ -1,9 +1,10 @@
 // Checks a source that is read as by a replica, and paused at the cut-over: Redis or Valkey, or Holdfast.
 import { OperationalError } from '../../../base/errors.ts';
-import type { RespAddress, RespClient } from '../../../client/resp-client.ts';
+import { errorOf, type RespAddress, type RespClient } from '../../../client/resp-client.ts';
 import { infoOf } from '../../live-server.ts';
 import { clientAddresses } from '../../members-command.ts';
 import { unknownWrites } from '../source-commands.ts';
+import { takesCutOver } from '../write-stop.ts';
 import type { Findings } from './findings.ts';
 import { type Trial, tryCommands, visit } from './trials.ts';
 
@@ -59,6 +60,26 @@ export async function demandKnown(control: RespClient, known: ReadonlySet<string
   );
 }
 
+/** Checks that a Holdfast cluster can be made to refuse writes. */
+async function checkCutOver(client: RespClient, findings: Findings): Promise<void> {
+  const role = (await infoOf(client, 'following')).get('follow_role');
+  if (role === 'follower' || role === 'yielded')
+    findings.add(
+      'problem',
+      `${client.address} is in a standby, whose primary would go on taking writes: name the primary`,
+    );
+  if (!(await takesCutOver(client)))
+    return findings.add(
+      'warning',
+      `the cluster of ${client.address} will take writes again after a restart, or an hour after the cut-over. ` +
+        'Finish its upgrade first, and it refuses them for good',
+    );
+  // A follower may refuse all writes, so only a lack of rights counts.
+  const error = errorOf(await client.sendNow(['HOLDFAST', 'CUTOVER', 'never', 'check']));
+  if (error?.startsWith('NOPERM ') === true)
+    findings.add('problem', `${client.address} answered HOLDFAST CUTOVER with: ${error}`);
+}
+
 /** `ofMembers`: further trials for each member of a Holdfast cluster. */
 export async function checkReplicatedMaster(
   address: RespAddress,
@@ -74,6 +95,7 @@ export async function checkReplicatedMaster(
     const replconf = { name: 'REPLCONF', args: ['capa', 'eof'] };
     if (isHoldfast) {
       await tryCommands(client, [{ name: 'DBSIZE' }, replconf, PAUSE, ...ofMembers], findings);
+      await checkCutOver(client, findings);
       findings.add('not tried', 'PSYNC, which would make a Holdfast node send all its data');
       return (await clientAddresses(address, client)).slice(1);
     }

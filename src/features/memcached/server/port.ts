@@ -172,7 +172,8 @@ export class MemcachedPort implements OtherProtocol, Port {
     const { engine, log } = this.#server;
     if (this.#isFlushing || !engine.isLeader || engine.isSettling || engine.loading || !engine.machine.bootstrapped)
       return;
-    const { keyspace } = engine.machine;
+    const { keyspace, role } = engine.machine;
+    if (role.writeRefusal !== undefined) return;
     const nowMs = engine.logClock.nowMs();
     for (let number = 0; number < keyspace.databases; number++) {
       if (flushTimeMs(keyspace, keyspace.database(number)) > nowMs) continue;

@@ -61,7 +61,7 @@ function stateOf(server: Host, waiting: string | undefined): Partial<ShardReport
     ...(standing !== undefined && { standing }),
     ...(roster.copy?.of !== undefined && { predecessor: roster.copy.of }),
     ...(role.isPaired && {
-      pairedAs: role.isFenced ? 'fenced' : role.writeRefusal === undefined ? 'primary' : 'standby',
+      pairedAs: role.isFenced ? 'fenced' : role.isPrimary ? 'primary' : 'standby',
     }),
     isOpen: server.accounts.isOpen,
     rosterId: ownRosterId(server),

@@ -9,6 +9,7 @@ import { hasBegunToSendAll } from '../../../old/bodies/old-primaries.ts';
 import type { Old } from '../../../old/old.ts';
 import {
   ALONE,
+  type CutOver,
   type Standby,
   STANDBYS_MAX,
   type StandbyState,
@@ -56,8 +57,11 @@ const writes = ({ essential, flags, forLog }: JudgedCommand): boolean =>
 const readsKeys = ({ flags, name }: CommandDeclaration): boolean =>
   flags.includes('readonly') || name === 'sync' || name === 'psync';
 
-function writeRefusalOf(role: Role): string | undefined {
-  if (role.kind === 'primary') return undefined;
+const cutOverRefusal = ({ target }: CutOver): string =>
+  `READONLY You can't write against a read only replica: the data of this cluster were cut over to ${target}, which would never get this write. HOLDFAST WRITABLE lets this cluster take writes again`;
+
+function writeRefusalOf({ cutOver, role }: StandbyState): string | undefined {
+  if (role.kind === 'primary') return cutOver && cutOverRefusal(cutOver);
   const why = role.kind === 'fenced' ? 'was replaced by' : 'follows';
   return `READONLY You can't write against a read only replica: this cluster ${why} the primary at ${nameOf(role.primary)}`;
 }
@@ -82,7 +86,7 @@ export class ClusterRole {
   readonly #log: Log;
   /** Replaced as a whole by each change. */
   state: StandbyState = ALONE;
-  /** Error for writes; undefined exactly in a primary. */
+  /** Error for writes; undefined exactly in a primary that was not cut over. */
   writeRefusal: string | undefined;
   /** Role before the guard of the step that is being applied. */
   #beforeStep: Role = ALONE.role;
@@ -95,7 +99,7 @@ export class ClusterRole {
 
   restore(state: StandbyState | undefined): void {
     this.state = state ?? ALONE;
-    this.writeRefusal = writeRefusalOf(this.state.role);
+    this.writeRefusal = writeRefusalOf(this.state);
     this.onChange?.();
   }
 
@@ -159,6 +163,8 @@ export class ClusterRole {
     return this.#advance({
       role: newStandby(primary),
       handover: undefined,
+      // The data that have moved are deleted.
+      cutOver: undefined,
       fencing: fencing?.cluster.id === primary.id ? undefined : fencing,
       // The former primary may be gone for good, and its problem would cancel this standby's copies.
       leaving: undefined,
@@ -210,6 +216,10 @@ export class ClusterRole {
     return fencing?.cluster.id === id ? this.#change({ fencing: undefined, problem: undefined }) : undefined;
   }
 
+  setCutOver(cutOver: CutOver | undefined): void {
+    if (cutOver !== this.state.cutOver) this.#change({ cutOver });
+  }
+
   // --- Other clusters
 
   join(standby: OtherCluster): string | undefined {
@@ -226,7 +236,8 @@ export class ClusterRole {
   yieldTo(successor: OtherCluster, epoch: number, askedMs: number): string | undefined {
     const { role } = this.state;
     if (role.kind === 'yielded' && role.primary.id === successor.id) return undefined;
-    if (role.kind !== 'primary') return this.writeRefusal;
+    // The standby of a cluster that was cut over would take writes that the target never gets.
+    if (role.kind !== 'primary' || this.state.cutOver !== undefined) return this.writeRefusal;
     if (epoch !== this.state.epoch) return `ERR this primary has epoch ${this.state.epoch}, not ${epoch}`;
     const handover = { to: successor, place: this.#log.place, askedMs };
     // A replaced primary that has this epoch has given way, even if its answer was lost. It would take a later fence for

@@ -31,6 +31,10 @@ class RolePart implements MachinePart, RecordRole {
     return this.clusterRole.isPaired;
   }
 
+  get isPrimary(): boolean {
+    return this.clusterRole.state.role.kind === 'primary';
+  }
+
   get isFenced(): boolean {
     return this.clusterRole.state.role.kind === 'fenced';
   }
@@ -80,9 +84,9 @@ class RolePart implements MachinePart, RecordRole {
     if (this.#machine.old.standbyGetsNoIds && !oldAt(entryVersion).standbyGetsNoIds) this.#noteUnsentIds();
   }
 
-  /** Makes the new cluster a primary without standbys. */
+  /** Makes the new cluster a primary without standbys. A cut-over stays, since a restore may happen by itself. */
   beginCluster(): void {
-    const { role } = this.clusterRole.state;
+    const { cutOver, role } = this.clusterRole.state;
     if (role.kind === 'follower' && role.isPartial)
       throw new OperationalError(
         'CONFIG',
@@ -93,6 +97,7 @@ class RolePart implements MachinePart, RecordRole {
     if (role.kind === 'follower') this.#noteUnsentIds();
     onceOf(this.#machine).ids.refuseLacked();
     this.clusterRole.restore(undefined);
+    this.clusterRole.setCutOver(cutOver);
   }
 
   get dependentKind(): string | undefined {

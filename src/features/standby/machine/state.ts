@@ -119,11 +119,21 @@ export interface StandbyState {
   readonly leaving?: OtherCluster | undefined;
   /** Reason why the link to the other cluster does not work. */
   readonly problem?: string | undefined;
+  /** Set once the data have moved to another server, until an operator lets this cluster take writes again. */
+  readonly cutOver?: CutOver | undefined;
+}
+
+export interface CutOver {
+  readonly id: string;
+  /** Name of the server that has the data, for people. */
+  readonly target: string;
 }
 
 export const ALONE: StandbyState = { role: { kind: 'primary', followers: [] }, epoch: 0, steps: 0 };
 
 export const isClusterId = (text: string): boolean => /^[\x21-\x7e]{1,128}$/.test(text);
+
+export const isTargetName = (text: string): boolean => /^[\x20-\x7e]{1,512}$/.test(text);
 
 export function isAddress(text: string): boolean {
   const colon = text.lastIndexOf(':');
@@ -209,6 +219,7 @@ const isState = shape({
   fencing: optional(shape({ cluster: isCluster, epoch: isCount })),
   leaving: optional(isCluster),
   problem: optional(textThat(() => true)),
+  cutOver: optional(shape({ id: CLUSTER.id, target: textThat(isTargetName) })),
 });
 
 export const isStandbyState = (value: unknown): value is StandbyState => isState(value);

@@ -31,7 +31,7 @@ const lastWholeOf = ({ state: { role } }: StandbyInfo): LastWhole | undefined =>
   role.kind === 'follower' ? role.lastWhole : undefined;
 
 export function standbyFields(info: StandbyInfo): Field[] {
-  const { role, epoch, fencing, leaving, problem } = info.state;
+  const { role, cutOver, epoch, fencing, leaving, problem } = info.state;
   const lag = lagOf(info);
   const lastWhole = lastWholeOf(info);
   const standbys = role.kind === 'primary' ? role.followers : [];
@@ -54,6 +54,7 @@ export function standbyFields(info: StandbyInfo): Field[] {
     ['follow_fencing_id', fencing?.cluster.id],
     ['follow_leaving_id', leaving?.id],
     ['follow_problem', problem],
+    ['cut_over_to', cutOver?.target],
     ['follow_backlog_bytes', info.backlogBytes],
     ['follow_followers', standbys.length],
     ...standbys.map((standby, i): Field => {

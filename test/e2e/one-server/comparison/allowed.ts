@@ -11,7 +11,7 @@ const isError = (answer: Answer): boolean => answer.text.startsWith('-');
 
 /** Each rule tells whether a reply may differ from Redis's in this way. */
 export const REPLIES: Readonly<Record<string, (got: Answer, wanted: Answer, isInExec: boolean) => boolean>> = {
-  // MONITOR and CLIENT PAUSE concern one node too, and are not generated. REDIRECT is generated within a node.
+  // MONITOR concerns one node too, and is not generated. Nor is CLIENT PAUSE. REDIRECT is generated within a node.
   'some commands concern one node': (got, wanted) =>
     (isAmong('ROLE, SLOWLOG LEN, ACL LOG, INFO clients, WAIT', got.command) || got.command[2] === 'slowlog-max-len') &&
     ![got, wanted].some((answer) => isError(answer) || answer.text === CLOSED),
