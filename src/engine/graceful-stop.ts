@@ -29,6 +29,8 @@ export class GracefulStop {
   hasBegun = false;
   /** True once no more writes are taken. A client that sends one is disconnected. */
   refusesWrites = false;
+  /** Called just before consensus stops. It can still send to the other members. */
+  beforeEnd = (): void => undefined;
 
   /** Creates the stop. `isSettled` returns true when no client waits for a write. */
   constructor(
@@ -60,7 +62,10 @@ export class GracefulStop {
   }
 
   #settle(settled: (done: () => void) => void): void {
-    if (this.#isSettled()) settled(() => this.#outbox.send({ type: 'shutdown' }));
-    else this.#clock.after(POLL_MS, () => this.#settle(settled));
+    if (!this.#isSettled()) return void this.#clock.after(POLL_MS, () => this.#settle(settled));
+    settled(() => {
+      this.beforeEnd();
+      this.#outbox.send({ type: 'shutdown' });
+    });
   }
 }

@@ -374,6 +374,7 @@ export interface ServerHost extends ServerApi {
           readonly usualCeilingBytes?: number | undefined;
           readonly scriptBytes?: number | undefined;
           readonly announced?: Announced | undefined;
+          readonly leaderlessMs?: number | undefined;
         }
       | undefined;
     endpoint(member: Pick<MemberAddress, 'id' | 'host' | 'clientPort'>, audience: Audience, isTls: boolean): Endpoint;

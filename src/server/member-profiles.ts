@@ -1,7 +1,9 @@
-// Keeps each member's profile: its memory ceiling, its memory for a script, and the addresses that it announces.
+// Keeps each member's profile: its memory ceiling, its memory for a script, the addresses that it announces, and how
+// long it keeps subscribers without a leader.
 // Members exchange all profiles that they know each second, and keep them in their data directories. Message and file
 // are JSON:
-//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, ceilingLimit?, usualCeilingBytes?, scriptBytes?, announced?}]}
+//   {cluster, from, profiles: [{id, sinceMs, ceilingBytes?, ceilingLimit?, usualCeilingBytes?, scriptBytes?, announced?,
+//                               leaderlessMs?}]}
 //
 // What must hold:
 // - The profile of a member that is down stays in force, also on nodes that start meanwhile.
@@ -23,6 +25,7 @@ import {
 } from './announced.ts';
 import type { ServerHost } from './host.ts';
 import { jsonCodec, type Topic } from './peer-topics.ts';
+import { LEADERLESS_MS, leaderlessMsOf } from './pubsub/gaps.ts';
 
 type Host = Pick<ServerHost, 'ceiling' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'wallMs'>;
 
@@ -38,6 +41,8 @@ export interface Profile {
   readonly usualCeilingBytes?: number | undefined;
   readonly scriptBytes?: number | undefined;
   readonly announced?: Announced | undefined;
+  /** Time for which the member keeps its subscribers without a leader, if that is longer than usual. */
+  readonly leaderlessMs?: number | undefined;
 }
 
 interface Profiles {
@@ -52,7 +57,7 @@ const FILE = 'profiles.json';
 const EXCHANGE_MS = 1000;
 
 const hasContent = (profile: Profile | undefined): boolean =>
-  profile?.ceilingBytes !== undefined || profile?.scriptBytes !== undefined || profile?.announced !== undefined;
+  (profile?.ceilingBytes ?? profile?.scriptBytes ?? profile?.announced ?? profile?.leaderlessMs) !== undefined;
 
 export class MemberProfiles {
   readonly #server: Host;
@@ -87,12 +92,14 @@ export class MemberProfiles {
     const { ceiling, options } = this.#server;
     const { nodeId: id, config } = options;
     const before = this.of(id);
+    const leaderlessMs = leaderlessMsOf(config.values);
     const content = {
       ceilingBytes: ceiling.own.bytes || undefined,
       ceilingLimit: ceiling.own.limit,
       usualCeilingBytes: ceiling.own.usualBytes,
       scriptBytes: ceiling.ownScriptBytes || undefined,
       announced: announcedOf(config.values),
+      leaderlessMs: leaderlessMs > LEADERLESS_MS ? leaderlessMs : undefined,
     };
     if (before !== undefined && JSON.stringify({ ...before, ...content }) === JSON.stringify(before)) return;
     this.#profiles.set(id, { id, sinceMs: this.#server.wallMs(), ...content });
@@ -193,16 +200,16 @@ function isProfiles(value: unknown): value is Profiles {
 }
 
 function isProfile(value: unknown): value is Profile {
-  const { id, sinceMs, ceilingBytes, usualCeilingBytes, scriptBytes, announced } = Object(value) as Record<
-    string,
-    unknown
-  >;
+  const { id, sinceMs, ceilingBytes, usualCeilingBytes, scriptBytes, announced, leaderlessMs } = Object(
+    value,
+  ) as Record<string, unknown>;
   return (
     isCount(id) &&
     Number.isFinite(sinceMs) &&
     [ceilingBytes, usualCeilingBytes, scriptBytes].every(
       (bytes) => bytes === undefined || (isCount(bytes) && bytes > 0),
     ) &&
+    (leaderlessMs === undefined || isCount(leaderlessMs)) &&
     (announced === undefined || isAnnounced(announced))
   );
 }

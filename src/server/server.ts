@@ -243,6 +243,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     engine.machine.onCut = this.#cuts.report;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
     engine.hasOpenWork = () => this.pubsub.isAwaiting || this.pops.isBusy;
+    engine.gracefulStop.beforeEnd = () => this.pubsub.leave();
     engine.takeRider = () => this.pops.takeConfirmations();
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
@@ -735,7 +736,6 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.scriptCeiling.cron();
     this.joint.cron(now);
     this.#cuts.cron();
-    this.access.cron();
     this.topology.cron(now);
     this.roles.cron();
     this.accounts.cron();

@@ -254,6 +254,7 @@ export class FakeServer implements ServerApi {
     keysMax: () => 0,
   });
   readonly pubsub = new PubSub<FakeSession>({
+    absentMembers: { check: (_absent, done) => done(undefined), cron: () => {}, leave: () => {}, peersMet: () => {} },
     clock: {
       wallMs: () => 0,
       monotonicMs: () => 0,

@@ -124,6 +124,15 @@ function channels({ old, reply }: CommandContext): void {
   else reply.error('ERR This Redis command is not allowed from script');
 }
 
+/** Refuses a command whose reply differs between the nodes that run the script. Old logs get `constant` instead. */
+function ofEachNode(constant: Handler): Handler {
+  return (context) => {
+    if (context.old.scriptsSeeFalseFigures) constant(context);
+    else
+      context.reply.error('ERR This Redis command is not allowed from script, since each node has figures of its own');
+  };
+}
+
 /** Replacements for commands about the node itself. */
 const IN_PLACE: Readonly<Record<string, Handler>> = {
   time,
@@ -135,14 +144,13 @@ const IN_PLACE: Readonly<Record<string, Handler>> = {
   lastsave: ({ reply, publishing }) => reply.integer(Math.floor((publishing.newest?.timeMs ?? 0) / 1000)),
   info: ({ old, reply }) => reply.verbatim(`# Server\r\nredis_version:${redisVersionInScripts(old)}\r\n`, 'txt'),
   'memory|usage': memoryUsage,
-  'object|idletime': (context) => {
-    if (context.lookupPeek(2) === 0) context.reply.null();
-    else context.reply.integer(0);
-  },
-  'slowlog|get': ({ reply }) => reply.array(0),
-  'slowlog|len': ({ reply }) => reply.integer(0),
-  'commandlog|get': withoutEntries.get,
-  'commandlog|len': withoutEntries.len,
+  'object|idletime': ofEachNode((context) =>
+    context.lookupPeek(2) === 0 ? context.reply.null() : context.reply.integer(0),
+  ),
+  'slowlog|get': ofEachNode(({ reply }) => reply.array(0)),
+  'slowlog|len': ofEachNode(({ reply }) => reply.integer(0)),
+  'commandlog|get': ofEachNode(withoutEntries.get),
+  'commandlog|len': ofEachNode(withoutEntries.len),
   'pubsub|channels': channels,
 };
 

@@ -83,7 +83,7 @@ function handlersFor(
 }
 
 const ofThisNode = handlersFor(({ server }, type) => server.watching.logs[type]);
-/** Handlers for scripts, which must see the same on every node. */
+/** Handlers for the scripts of old logs, which must see the same on every node. */
 export const withoutEntries = handlersFor(() => ({ length: 0, newest: () => [], reset: () => undefined }));
 
 const flags: readonly CommandFlag[] = ['admin', 'loading', 'stale'];

@@ -41,6 +41,10 @@ export const OF_SCRIPTS = {
     last: 10,
     was: "A script's PUBSUB CHANNELS replies an empty list, instead of being refused.",
   },
+  scriptsSeeFalseFigures: {
+    last: 17,
+    was: "A script's OBJECT IDLETIME replies 0, and its SLOWLOG and COMMANDLOG are empty, instead of being refused.",
+  },
   wholeZscanInScripts: {
     last: 10,
     was: "A script's ZSCAN of a large sorted set replies all members at once, sorted by their bytes.",

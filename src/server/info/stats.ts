@@ -160,8 +160,6 @@ export class Stats {
   evictions = 0;
   /** Reads that met an expired key and had it deleted. */
   expiredReads = 0;
-  /** A script of this node's clients has called OBJECT IDLETIME since the start. No reset clears it. */
-  hasScriptAskedAccess = false;
   /** Error replies by their prefix. Scripts choose their errors freely, so length and number are limited. */
   readonly errorCodes = new Map<string, number>();
   readonly #byCommand = new Map<CommandDeclaration, CommandStat>();
@@ -203,7 +201,6 @@ export class Stats {
     const stat = this.ofCommand(command);
     if (outcome === 'rejected') stat.rejected++;
     else stat.count(-1, outcome === 'failed');
-    if (command.asksAccess === true && outcome === 'done') this.hasScriptAskedAccess = true;
   }
 
   countSlow(command: CommandDeclaration, us: number): void {

@@ -1,6 +1,7 @@
 // Connects Pub/Sub and client-side caching to this server's connections.
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from '../sessions/session-view.ts';
+import { AbsentMembers } from './absent-members.ts';
 import type { Gaps } from './gaps.ts';
 import { PubSub } from './pubsub.ts';
 import { Tracking } from './tracking.ts';
@@ -14,10 +15,13 @@ type Host = Pick<
   | 'group'
   | 'log'
   | 'markDirty'
+  | 'monotonicMs'
   | 'options'
+  | 'profiles'
   | 'pubsub'
   | 'questions'
   | 'replicas'
+  | 'servePeer'
   | 'sessions'
   | 'stats'
 >;
@@ -59,6 +63,7 @@ export function makePubSub(server: Host, gaps: Gaps): PubSub<SessionView> {
     clock: server.options.clock,
     node: server.options.nodeId,
     questions: server.questions,
+    absentMembers: new AbsentMembers(server, gaps),
     after: (delayMs, callback) => server.after(delayMs, callback),
     boot: () => server.engine.origin.boot,
     seenIndex: () => server.engine.machine.seenIndex,

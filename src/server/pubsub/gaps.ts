@@ -7,19 +7,35 @@
 // - A client that redirects its invalidations is closed together with their receiver.
 // - A Sentinel's subscriber stays. Its messages are made by this node, and ioredis would never connect again.
 // - A client may subscribe on a node without a leader. It is closed at the end of the next period, if that lasts.
+// - While other members may count this node as having no subscribers (absent-members.ts), a subscribe waits.
 import type { MemberVersion } from '../../base/interfaces/link.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
+import type { CommandCheck } from '../service.ts';
 import { sessionOf } from '../sessions/client-ids.ts';
 import type { SessionView } from '../sessions/session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'after' | 'blocked' | 'engine' | 'group' | 'log' | 'options' | 'pubsub' | 'roles' | 'sessions' | 'stats' | 'tracking'
+  | 'after'
+  | 'blocked'
+  | 'checks'
+  | 'engine'
+  | 'group'
+  | 'log'
+  | 'options'
+  | 'pubsub'
+  | 'resumeSoon'
+  | 'roles'
+  | 'sessions'
+  | 'stats'
+  | 'tracking'
 >;
 
 const FAREWELL_MS = 1000;
 /** Time without a leader after which clients are closed: the longer of the two. A failover takes much less. */
-const LEADERLESS_MS = 5000;
+export const LEADERLESS_MS = 5000;
 const LEADERLESS_ELECTIONS = 5;
 /** Most time that one tick counts for. After a pause of this process, news of a leader may still be unread. */
 const TICK_MS_MAX = 1000;
@@ -27,12 +43,25 @@ const TICK_MS_MAX = 1000;
 const INVALIDATIONS = '__redis__:invalidate';
 const SENTINEL_EVENT = /^[+-][a-z-]+$/;
 
-export class Gaps {
+export const leaderlessMsOf = (values: { readonly 'election-timeout-ms': number }): number =>
+  Math.max(LEADERLESS_MS, LEADERLESS_ELECTIONS * values['election-timeout-ms']);
+
+export class Gaps implements CommandCheck {
   readonly #server: Host;
   #connected: readonly number[] = [];
   #takeovers = 0;
   #leaderlessMs = 0;
   #tickedMs = Infinity;
+  /** True while a member with data is not connected. */
+  #lacksMember = false;
+  /** True from the start, and from the end of a period without a leader, until this node follows the log. */
+  #hasLapsed = true;
+  #hasLeft = false;
+  /** Last time at which this node had lapsed, and so had closed its subscribers. */
+  #lapsedMs = -Infinity;
+  /** Clients whose subscribe waits. */
+  readonly #stalled = new Set<SessionView>();
+  #isListed = false;
 
   constructor(server: Host) {
     this.#server = server;
@@ -59,6 +88,47 @@ export class Gaps {
 
   peersMet(others: readonly MemberVersion[]): void {
     this.#connected = others.filter(({ machineVersion }) => machineVersion > 0).map(({ id }) => id);
+    this.#lacksMember = others.some(({ hasData, machineVersion }) => hasData !== false && machineVersion === 0);
+    this.#review();
+  }
+
+  /** True while other members may count this node as having no subscribers. */
+  get takesNoSubscribers(): boolean {
+    return this.#hasLeft || (this.#hasLapsed && this.#lacksMember && !this.#followsLog);
+  }
+
+  stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
+    if (spec.group !== 'pubsub' || spec.outsideLog?.listens === undefined || !this.takesNoSubscribers) return false;
+    let isForSentinel = spec.name === 'subscribe';
+    for (let i = 1; i < args.count && isForSentinel; i++) isForSentinel = SENTINEL_EVENT.test(args.latin1(i));
+    if (isForSentinel || this.#server.roles.modeOf(session) === 'sentinel') return false;
+    this.#stalled.add(session);
+    return true;
+  }
+
+  /** Ends a lapse once this node follows the log, and lists the check while subscribes wait. */
+  #review(): void {
+    const server = this.#server;
+    if (this.#hasLapsed) this.#lapsedMs = server.options.clock.monotonicMs();
+    this.#hasLapsed &&= !this.#followsLog;
+    if (this.takesNoSubscribers === this.#isListed) return;
+    this.#isListed = !this.#isListed;
+    if (this.#isListed) return server.checks.add(this);
+    server.checks.remove(this);
+    for (const session of this.#stalled) server.resumeSoon(session);
+    this.#stalled.clear();
+  }
+
+  /** Closes the subscribers if this node may have had them when another member counted it as empty. */
+  wasCountedEmpty(atMs: number): void {
+    if (this.#lapsedMs < atMs) this.missed('other members have counted this node as having no subscribers');
+  }
+
+  /** Closes the subscribers, and takes none any more. */
+  leave(): void {
+    this.#hasLeft = true;
+    this.#review();
+    this.sendAway(this.#subscribers);
   }
 
   /** True while no entry can pass this node by. A member that may not campaign keeps the name of a lost leader. */
@@ -74,14 +144,17 @@ export class Gaps {
     const passedMs = Math.min(Math.max(0, nowMs - this.#tickedMs), TICK_MS_MAX);
     this.#tickedMs = nowMs;
     this.#leaderlessMs = this.#followsLog ? 0 : this.#leaderlessMs + passedMs;
-    const electionsMs = LEADERLESS_ELECTIONS * options.config.values['election-timeout-ms'];
-    if (this.#leaderlessMs < Math.max(LEADERLESS_MS, electionsMs)) return;
+    const isDue = this.#leaderlessMs >= leaderlessMsOf(options.config.values);
+    this.#hasLapsed ||= isDue;
+    this.#review();
+    if (!isDue) return;
     this.#leaderlessMs = 0;
     const caching = Array.from(sessions.values()).flatMap((session) => {
       const redirect = tracking.of(session)?.redirect;
       return redirect === undefined ? [] : [session, sessions.get(sessionOf(redirect)) ?? session];
     });
-    this.#close([...this.#subscribers, ...caching], 'this node gets no entries from a leader');
+    this.#close([...this.#subscribers, ...this.#stalled, ...caching], 'this node gets no entries from a leader');
+    this.#stalled.clear();
   }
 
   get #subscribers(): SessionView[] {

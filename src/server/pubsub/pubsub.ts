@@ -39,10 +39,20 @@ const COUNT_TOPIC: OwnMessages<SubscriptionQuery> = { name: 'subscribers', messa
 
 const NO_BYTES = new Uint8Array(0);
 
+/** Judge of the members that are not connected (absent-members.ts). */
+export interface Absences {
+  /** Calls back with an error reply, unless the members with these names have no subscribers. */
+  check(absent: readonly string[], done: (error: string | undefined) => void): void;
+  leave(): void;
+  peersMet(others: readonly MemberVersion[]): void;
+  cron(nowMs: number): void;
+}
+
 export interface PubSubOptions<S> extends Delivery<S> {
   readonly clock: Clock;
   readonly node: number;
   readonly questions: Pick<PeerQuestions, 'answered' | 'ask'>;
+  readonly absentMembers: Absences;
   /** Calls back after the delay, and then sends the replies. */
   readonly after: (delayMs: number, callback: () => void) => void;
   /** Random number of this process. */
@@ -196,7 +206,9 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
       const counts = new Map<string, number>();
       for (const answer of outcome.answers.values())
         for (const [name, count] of answer) counts.set(name, (counts.get(name) ?? 0) + count);
-      done(silenceError(outcome) ?? counts);
+      const silence = silenceError(outcome);
+      if (silence !== undefined) done(silence);
+      else this.#options.absentMembers.check(outcome.absent, (error) => done(error ?? counts));
     });
   }
 
@@ -207,6 +219,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     const receivers = others
       .filter(({ hasData }) => hasData !== false)
       .map(({ id }) => ({ id, isConnected: nodes.includes(id) }));
+    this.#options.absentMembers.peersMet(others);
     this.#out.setReceivers(receivers);
     this.#awaited.setNodes([this.#options.node, ...nodes]);
   }
@@ -248,7 +261,13 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
     this.#inbound.deliver();
   }
 
+  /** Call it at the end of a clean stop, while the other members can still be told. */
+  leave(): void {
+    this.#options.absentMembers.leave();
+  }
+
   cron(nowMs: number): void {
+    this.#options.absentMembers.cron(nowMs);
     this.#outbound?.cron(nowMs);
     this.#inbound.cron(nowMs);
     // The subscribers that a publication waited for may have left.

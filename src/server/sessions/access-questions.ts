@@ -18,7 +18,7 @@ import type { ServerHost } from '../host.ts';
 import { jsonCodec, type Topic } from '../peer-topics.ts';
 import type { SessionView } from './session-view.ts';
 
-type Host = Pick<ServerHost, 'catchUps' | 'engine' | 'group' | 'keyspace' | 'log' | 'questions' | 'stats'>;
+type Host = Pick<ServerHost, 'catchUps' | 'engine' | 'group' | 'keyspace' | 'questions'>;
 
 /** Most keys in one question. A transaction with more asks several times in a row. */
 export const KEYS_PER_QUESTION = 64;
@@ -61,7 +61,6 @@ export class AccessQuestions implements AccessApi {
   readonly #server: Host;
   /** Last question of each connection. */
   readonly #asked = new WeakMap<SessionApi, Asked>();
-  #hasWarned = false;
 
   constructor(server: Host) {
     this.#server = server;
@@ -96,12 +95,6 @@ export class AccessQuestions implements AccessApi {
   ofOthers(session: SessionApi, db: number, key: string): number | undefined {
     const asked = this.#asked.get(session);
     return asked?.policy === this.#server.keyspace.policy ? asked.figures.get(keyId(db, key)) : undefined;
-  }
-
-  cron(): void {
-    if (this.#hasWarned || !this.#server.stats.hasScriptAskedAccess) return;
-    this.#hasWarned = true;
-    this.#server.log.warn({}, 'a script has called OBJECT IDLETIME, which always answers 0 in a script');
   }
 
   #queuedNames(session: SessionView): Name[] {

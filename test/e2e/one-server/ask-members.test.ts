@@ -4,7 +4,7 @@ import { Queue, Worker } from 'bullmq';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Cluster, startCluster } from '../lib/cluster.ts';
 import { runHoldfast } from '../lib/node-process.ts';
-import { ErrorReply } from '../lib/resp.ts';
+import { ConnectionLost, ErrorReply } from '../lib/resp.ts';
 import { until } from '../lib/until.ts';
 
 /** Starts three nodes whose engine thread stands still for this long on SIGWINCH. They stay connected meanwhile. */
@@ -34,6 +34,31 @@ test("a rival never finds a lock by subscription free while the holder's node is
       busy!.running.kill('SIGWINCH');
       while (!busy!.output.includes('stall is over')) expect(await count()).toMatch(/^\["lock",1\]$|^TRYAGAIN member/);
     });
+  });
+});
+
+test('a frozen node counts as having no subscribers only after TRYAGAIN, and closes them when it is back', async () => {
+  const cluster = await startCluster({});
+  const [frozen, other] = await cluster.followers();
+  const holder = await frozen!.connect();
+  await holder.ask('SUBSCRIBE', 'lock');
+  await other!.withClient(async (rival) => {
+    const replies = new Set<string>();
+    const counts = async (wanted: number): Promise<boolean> => {
+      const reply = await rival.send('PUBSUB', 'NUMSUB', 'lock');
+      if (reply instanceof ErrorReply) replies.add(reply.text);
+      return Array.isArray(reply) && reply[1] === wanted;
+    };
+    await until('the followers to be connected', () => counts(1));
+    replies.clear();
+    frozen!.running.kill('SIGSTOP');
+    await until('the frozen node to count as empty', () => counts(0));
+    expect(replies).toContain(`TRYAGAIN member ${frozen!.name} is not connected, and may still have subscribers`);
+  });
+  frozen!.running.kill('SIGCONT');
+  await until("the holder's connection to end", async () => {
+    const reply = await holder.send('PING').catch((thrown: unknown) => thrown);
+    return reply instanceof ConnectionLost;
   });
 });
 

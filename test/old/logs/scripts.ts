@@ -92,6 +92,17 @@ export const LOGS: readonly OldLog[] = [
     },
   },
   {
+    name: 'scripts ask for the figures of a node',
+    pins: ['scriptsSeeFalseFigures'],
+    write(log) {
+      log.run('SET', 'k', 1);
+      for (const key of ['k', 'none']) log.call('OBJECT', 'IDLETIME', key);
+      for (const name of ['GET', 'LEN']) log.call('SLOWLOG', name);
+      log.call('COMMANDLOG', 'GET', 1, 'slow');
+      log.call('COMMANDLOG', 'LEN', 'slow');
+    },
+  },
+  {
     name: 'commands that redis.acl_check_cmd knows',
     pins: [],
     write(log) {

@@ -64,7 +64,9 @@ describe('skipped publications', () => {
     trio.mend();
     expect([closed(clients), elsewhere.closing]).toEqual([SUBSCRIBERS, false]);
     expect(statOf(three, 'pubsub_gap_disconnections')).toBe(SUBSCRIBERS.length);
-    expect(trio.warnings).toMatchObject([{ nodeId: 3, clients: 6, reason: 'publications of n1 were lost' }]);
+    expect(trio.warnings.filter((line) => 'clients' in line)).toMatchObject([
+      { nodeId: 3, clients: 6, reason: 'publications of n1 were lost' },
+    ]);
     const again = subscriber(three);
     trio.pass(15_000);
     expect([trio.publish(1, 'next'), heard(again), again.closing]).toEqual([':3\r\n', ['next'], false]);

@@ -46,12 +46,12 @@ export class Trio {
     this.announce();
   }
 
-  #start(nodeId: number, boot = BOOT): ManualNode {
+  #start(nodeId: number, boot = BOOT, directives = this.#directives): ManualNode {
     const ignore = (): void => undefined;
     const warn = (fields: object, text: string): void => void this.warnings.push({ nodeId, text, ...fields });
     ManualNode.serverOptions = { nodeId, logger: { debug: ignore, info: ignore, warn, error: warn } };
     ManualNode.boot = boot;
-    const node = ManualNode.leader(...this.#directives);
+    const node = ManualNode.leader(...directives);
     ManualNode.serverOptions = {};
     ManualNode.boot = BOOT;
     node.othersDeliver = false;
@@ -84,8 +84,8 @@ export class Trio {
   }
 
   /** Replaces a node by a new process, which has the same log. */
-  restart(id: number): ManualNode {
-    const node = this.#start(id, this.nodes[id - 1]!.engine.origin.boot + 1);
+  restart(id: number, directives?: readonly string[]): ManualNode {
+    const node = this.#start(id, this.nodes[id - 1]!.engine.origin.boot + 1, directives);
     this.nodes[id - 1] = node;
     this.announce();
     return node;

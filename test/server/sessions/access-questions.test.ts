@@ -167,20 +167,13 @@ test('the idle time of a member that has another policy still is not taken for a
   expect(client.take()).toBe(':5\r\n');
 });
 
-test.each(['EVAL', 'EVAL_RO'])('IDLETIME is 0 in %s, of which the node warns once', (command) => {
-  const warnings: string[] = [];
-  const ignore = (): void => undefined;
-  const warn = (_: object, text: string): void => void (text.includes('IDLETIME') && warnings.push(text));
-  ManualNode.serverOptions = { logger: { debug: ignore, info: ignore, warn, error: warn } };
+test.each(['EVAL', 'EVAL_RO'])('%s refuses the figures that each node has for itself', (command) => {
   const node = ManualNode.leader();
-  write(node, 'SET k 1', 'OBJECT IDLETIME k');
-  node.clock.pass(2000);
-  expect(warnings).toEqual([]);
+  write(node, 'SET k 1');
   const client = node.connect();
-  for (let i = 0; i < 3; i++) {
-    client.sendBytes(resp([command, "return redis.call('OBJECT', 'IDLETIME', KEYS[1])", '1', 'k']));
+  for (const call of ['OBJECT IDLETIME k', 'OBJECT FREQ k', 'SLOWLOG LEN', 'SLOWLOG GET', 'COMMANDLOG LEN slow']) {
+    client.sendBytes(resp([command, 'return redis.call(unpack(ARGV))', '0', ...call.split(' ')]));
     node.commitAll();
-    node.clock.pass(100);
-    expect([client.take(), warnings.length]).toEqual([':0\r\n', 1]);
+    expect(client.take(), call).toMatch(/^-ERR This Redis command is not allowed from script/);
   }
 });

@@ -176,12 +176,14 @@ describe('a member that does not answer', () => {
     expect([scene.run('PUBSUB NUMSUB c'), scene.closed]).toEqual(['*2\r\n$1\r\nc\r\n:1\r\n', [true, true, false]]);
   });
 
-  test('counts as empty once it is not connected', () => {
+  test('counts as empty for KILL once it is not connected', () => {
     const scene = new Scene('cluster');
     scene.hangThird();
     expect(scene.run('CLIENT KILL NAME worker')).toBe('');
     scene.trio.cut(3, 1, 2);
-    expect(scene.run('PUBSUB NUMPAT')).toBe(':2\r\n:0\r\n');
+    expect(scene.run('PUBSUB NUMPAT')).toBe(
+      ':2\r\n-TRYAGAIN member n3 is not connected, and may still have subscribers\r\n',
+    );
   });
 
   test.each(['PUBSUB NUMPAT', 'CLIENT KILL NAME worker'])('fails only %s in a transaction', (command) => {

@@ -10,6 +10,7 @@
 //   invalidations of all writes that were acknowledged before it was sent.
 // - A PUBLISH does not overtake the message of an acknowledged script or transaction.
 // - CONFIG GET, INFO keyspace and MEMORY STATS see acknowledged changes.
+import { Gaps } from '../../../src/server/pubsub/gaps.ts';
 import type { Operation } from '../checkers/history.ts';
 import type { Plain } from '../checkers/model.ts';
 import { Violation } from '../trace.ts';
@@ -174,12 +175,16 @@ export class Probes {
       [[waits], [subscribe]],
       [[prng.pick([other('PING'), other('INFO'), other('MONITOR'), other('CLIENT', 'TRACKING', 'ON')])]],
     ]);
+    // A node that is cut off lets a subscribe wait.
+    const isCutOff = (): boolean => caller.line.life.server.checks.all.some((check) => check instanceof Gaps);
+    let wasCutOff = isCutOff();
     const last = chunks.flatMap((chunk) => caller.send(...chunk)).at(-1)!;
     // The node's thread counts the time, since it may be stalled.
     let turns = 0;
     const turn = (): void => {
+      wasCutOff ||= isCutOff();
       if (turns++ < PROMPT_TURNS) caller.line.life.engineThread.post(TURN_MS, turn);
-      else if (last.reply === undefined && caller.line.isOpen)
+      else if (last.reply === undefined && caller.line.isOpen && !wasCutOff)
         throw new Violation('prompt', `${caller.name} waits for ${chunks.flat().map(show).join(', ')}`);
     };
     turn();
