@@ -117,9 +117,10 @@ test('a member that comes back under another address is found by all, by its nam
 
 test('two members find each other while the look-up of the third does not end', async (context) => {
   needs(context, 'loopback range');
-  const { nodes, names, resolve } = await namedCluster();
+  const { cluster, nodes, names, resolve } = await namedCluster();
   const [n1, n2] = nodes as [TestNode, TestNode, TestNode];
-  await Promise.all([n1.init(), n2.init()]);
+  await cluster.initAndStart();
+  await Promise.all(nodes.map((node) => node.kill9()));
   names['n3.test'] = 'silent';
   resolve();
   n1.start();

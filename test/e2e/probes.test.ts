@@ -112,9 +112,9 @@ test('a node without a majority says who is missing and why, and /voting tells w
   const peers = first.directives[first.directives.indexOf('--peers') + 1]!;
   first.start('--peers', '', '--peers', peers.replace('n2=127.0.0.1', 'n2=no..name'));
   const reason =
-    /no majority: 1 of 3 .*n2 \(the name no\.\.name does not resolve\), n3 \(connection refused at .*Start the missing/;
+    /this node has no log yet.*n2 \(the name no\.\.name does not resolve\), n3 \(connection refused at .*Start every founder/;
   await untilProbe(first, '/ready', reason);
-  expect(await probe(first, '/ready')).toMatch(/^503 no majority/);
+  expect(await probe(first, '/ready')).toMatch(/^503 this node has no log yet/);
   expect(await probe(first, '/voting')).toMatch(reason);
   expect(await probe(first, '/health')).toBe('200 ok');
   expect((await first.info()).get('waiting_reason')).toMatch(reason);
@@ -128,10 +128,17 @@ test('a node without a majority says who is missing and why, and /voting tells w
   await first.kill9();
 
   witness.start();
-  await untilProbe(witness, '/voting', /^503 no majority.*n1 \(connection refused/);
-  expect((await witness.info()).get('waiting_reason')).toMatch(/^no majority/);
+  await untilProbe(witness, '/voting', /^503 this node has no log yet.*n1 \(connection refused/);
+  expect((await witness.info()).get('waiting_reason')).toMatch(/^this node has no log yet/);
+  // A majority does not begin without the witness.
+  await witness.kill9();
   first.start();
   second.start();
+  await untilProbe(first, '/ready', /^503 this node has no log yet.*Missing: n3 \(connection refused/);
+  await until('the status to name the witness', async () =>
+    /no log yet.*Missing: n3 /.test((await runHoldfast(['status', '--to', `127.0.0.1:${first.port}`])).output),
+  );
+  witness.start();
   for (const node of cluster.nodes) await untilProbe(node, '/voting', /^200 voting$/);
   expect(await probe(witness, '/ready')).toMatch(/^503 this member has the log only/);
   await first.waitReady();

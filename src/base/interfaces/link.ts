@@ -158,6 +158,8 @@ export interface MemberState extends MemberAddress {
   readonly connected: boolean;
   /** Reason why the member is not connected, if known. */
   readonly absence?: string | undefined;
+  /** True if this node has no log, and waits until it has met this founder, and the founder has met all others. */
+  readonly isAwaited?: boolean;
   /** True if the member has just restarted, and takes no part in elections yet. Known only of this node. */
   readonly isVoteBlocked?: boolean;
   /** True if the member could serve clients if it led. */

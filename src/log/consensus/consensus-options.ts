@@ -20,6 +20,7 @@ export interface ConsensusOptions {
   /**
    * Directories that the cluster was founded with, if this node knows. An operator's restore keeps its id when its
    * founding begins again, so a directory from the first attempt would otherwise be registered at first contact.
+   * Without them, a node that has no log must meet the founders first (first-meeting.ts).
    */
   readonly founders?: readonly Pick<Founder, 'id' | 'incarnation'>[] | undefined;
   /** Returns the operator's own address for a member, if configured, instead of the log's. */

@@ -492,6 +492,7 @@ export class Consensus {
     switch (decoded.kind) {
       case 'raft':
         if (!this.#state.mayStep || !this.#absence.hasRoomFor(decoded.message)) return;
+        if (this.#peers.meeting.holdsBack(decoded.message)) return;
         if (decoded.message.type === MessageType.heartbeatResponse) this.#maintenance.answered(from, decoded.room);
         this.#raft.step(decoded.message, this.#now());
         if (decoded.message.type === MessageType.preVote) this.#peers.sendMembers(from);

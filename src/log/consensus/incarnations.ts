@@ -52,6 +52,8 @@ export interface DirectoryReport {
   readonly namings: readonly Naming[];
   /** Last entry of the sender's gap. It is committed, which a peer that has stored it may not know yet. */
   readonly gap?: { readonly index: number; readonly term: number };
+  /** True while the sender has no log, and has not met all founders (first-meeting.ts). */
+  readonly isMeeting?: boolean;
 }
 
 const encoder = new TextEncoder();

@@ -33,7 +33,10 @@ export type Membership =
   /** A committed entry has readmitted the directory, and that fact is being written to disk. */
   | 'readmitting'
   | 'member'
-  /** An entry may have replaced this directory or another member's, so the node can't trust its count of votes. */
+  /**
+   * An entry may have replaced this directory or another member's, or the founders have not all met (first-meeting.ts).
+   * So the node can't trust its count of votes.
+   */
   | 'barred'
   /**
    * A committed entry has replaced the directory. The node stops, and its next start sets the directory aside. Only

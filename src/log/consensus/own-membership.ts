@@ -10,6 +10,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import { quorumOf } from '../raft/membership.ts';
 import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
+import type { FirstMeeting } from './first-meeting.ts';
 import type { Incarnations, Naming } from './incarnations.ts';
 import type { LogWriter } from './log-writer.ts';
 import type { NodeState } from './node-state.ts';
@@ -29,6 +30,7 @@ export interface OwnMembershipHost {
   readonly raft: RaftNode;
   readonly state: NodeState;
   readonly incarnations: Incarnations;
+  readonly meeting: FirstMeeting;
   readonly writer: Pick<LogWriter, 'persist'>;
   /** Tells Raft again whose votes count, after this node has begun or ended rejoining. */
   recount(): void;
@@ -56,15 +58,18 @@ export class OwnMembership {
     return known.hasGap ? 'a snapshot has replaced its log, and no peer has confirmed the members since' : '';
   }
 
-  /** Follows a change of what is known of the directories. Returns true if the reason for a bar has changed. */
+  /** Follows a change of what is known of the directories. Returns true if a bar has begun or ended, or its reason has changed. */
   review(): boolean {
     const { logger, onReplaced } = this.#options;
-    const { state, incarnations } = this.#host;
+    const { state, incarnations, meeting } = this.#host;
     if (state.isRejoining || state.membership === 'replaced') return false;
     const bar = this.#bar;
-    if (bar === '' && !state.mayLead) state.transitionToMember();
-    if (bar !== '' && state.mayLead) state.transitionToBarred();
-    if (bar === this.#loggedBar) return false;
+    // Every new cluster waits for its founders a moment, so that bar is logged only if it lasts (src/node/waiting-log.ts).
+    const isBarred = bar !== '' || meeting.awaited.length > 0;
+    const hasChanged = isBarred === state.mayLead;
+    if (hasChanged && isBarred) state.transitionToBarred();
+    else if (hasChanged) state.transitionToMember();
+    if (bar === this.#loggedBar) return hasChanged;
     this.#loggedBar = bar;
     if (bar === '') logger.info({}, 'this node may stand for election again');
     else logger.warn({ reason: bar }, 'this node does not stand for election');

@@ -31,6 +31,7 @@ import { quorumOf } from '../raft/membership.ts';
 import { quorumHas } from '../raft/quorum.ts';
 import type { RaftNode } from '../raft/raft.ts';
 import type { Entry } from '../raft/types.ts';
+import { FirstMeeting } from './first-meeting.ts';
 import {
   encodeIncarnationChange,
   Incarnations,
@@ -84,6 +85,7 @@ export class PeerAdmission {
   readonly #host: PeerAdmissionHost;
   readonly #incarnations: Incarnations;
   readonly clocks: ClockWatch;
+  readonly meeting: FirstMeeting;
   readonly #own: OwnMembership;
   readonly #connected = new Map<number, PeerIdentity>();
   /** Identity under which each peer was last let in, since the start. */
@@ -111,9 +113,11 @@ export class PeerAdmission {
       addresses: host.memberNews.addresses,
       remember: (name, value) => host.writer.remember(name, value),
     });
+    this.meeting = new FirstMeeting(options.founders !== undefined, { ...host, incarnations: this.#incarnations });
     this.#own = new OwnMembership(options, {
       ...host,
       incarnations: this.#incarnations,
+      meeting: this.meeting,
       recount: () => this.#recount(),
     });
     host.raft.setReady(options.id, false);
@@ -180,6 +184,7 @@ export class PeerAdmission {
       peers,
       configuration: { voters, learners },
     } = raft.status();
+    const { awaited } = this.meeting;
     const members = memberNews.members.map((member): MemberState => {
       const part = voters.includes(member.id) ? 'voter' : learners.includes(member.id) ? 'learner' : 'leaving';
       if (member.id === self)
@@ -208,6 +213,7 @@ export class PeerAdmission {
         rejoining: (peer?.muted ?? false) || this.#connected.get(member.id)?.rejoining === true,
         connected: this.isConnected(member.id),
         absence: this.#options.transport.absenceOf?.(member.id),
+        ...(awaited.includes(member.id) && { isAwaited: true }),
         // Raft counts a member that it has never heard from as ready, to leave it the first election.
         ready: this.isConnected(member.id) && raft.isReady(member.id),
         hasData: this.hasData(member.id),
@@ -264,6 +270,8 @@ export class PeerAdmission {
     const isNewsDue = ++this.#ticks % TICKS_BETWEEN_NEWS === 0;
     for (const peer of this.#connected.values()) {
       if (isNewsDue) this.#announce(peer);
+      // The first election waits for these reports.
+      else if (this.meeting.isOn) this.#report(peer);
       if (!peer.rejoining && !raft.configuration.learners.includes(peer.nodeId)) continue;
       this.#reconcile(peer);
       if (peer.rejoining && raft.role === 'leader') this.#notifyTakenIn(peer);
@@ -275,8 +283,8 @@ export class PeerAdmission {
   }
 
   /**
-   * Starts the first election of a new cluster as soon as a majority is connected: there is no earlier promise or
-   * timeout to wait for.
+   * Starts the first election of a new cluster as soon as this node may stand, and a majority is connected: there is no
+   * earlier promise or timeout to wait for.
    */
   #beginFirstTerm(): void {
     const { raft } = this.#host;
@@ -317,7 +325,8 @@ export class PeerAdmission {
 
   /** Records entries that are about to go to the store. */
   appended(entries: readonly Entry[]): void {
-    if (this.#incarnations.appended(entries)) this.#recount();
+    // The first entry ends the wait for the founders.
+    if (this.#incarnations.appended(entries) || this.#host.state.membership === 'barred') this.#recount();
   }
 
   /** Records that a snapshot up to `index` is about to replace the log. */
@@ -436,6 +445,7 @@ export class PeerAdmission {
     if (news.kind === 'member') known.attested(news);
     else {
       this.#learn(news.directories);
+      this.meeting.heard(from, news.directories.isMeeting === true);
       this.clocks.update(from, news.wallMs);
       if (this.isConnected(from)) this.#host.raft.setReady(from, news.isReady);
     }
@@ -470,7 +480,11 @@ export class PeerAdmission {
     const { id, transport, clock } = this.#options;
     const { hasGap, gapTo: index } = this.#incarnations;
     const term = hasGap ? this.#host.raft.entryTerm(index) : undefined;
-    const directories = { ...this.#incarnations.report(), ...(term === undefined ? {} : { gap: { index, term } }) };
+    const directories = {
+      ...this.#incarnations.report(),
+      ...(term === undefined ? {} : { gap: { index, term } }),
+      ...(this.meeting.isMeeting && { isMeeting: true }),
+    };
     const { state, healthOf, placementOf } = this.#host;
     const report = encodeSelfReport(clock.wallMs(), state.isSuccessor, directories, healthOf(id), placementOf(id));
     transport.send(to, report, NO_BODY);

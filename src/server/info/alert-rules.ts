@@ -85,6 +85,8 @@ const rejoining = (member: string): Alert => ({
   advice: 'Keep the other members running; if this lasts, check its disk',
 });
 
+const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
 function serviceRules(node: string, { text, number }: Fields, waitsForStore: boolean): Rule[] {
   const isOut = text('raft_dropped_out') === '1';
   const isHeld = text('raft_held_at') !== '';
@@ -111,7 +113,7 @@ function serviceRules(node: string, { text, number }: Fields, waitsForStore: boo
       'no-leader',
       'critical',
       `${node} knows no leader, so its writes wait`,
-      'Bring a majority of the members up; waiting_reason in INFO raft names the missing ones',
+      capitalised(isOut ? '' : text('waiting_reason')) || 'Bring a majority of the members up',
     ],
     [
       isHeld,

@@ -27,18 +27,35 @@ function adviceOf(voters: readonly MemberState[], needed: number): string {
   );
 }
 
-/** Returns undefined if a majority of the voters is connected. `members` include this node. */
+function whyNoFirstElection(members: readonly MemberState[]): string | undefined {
+  const awaited = members.filter(({ isAwaited }) => isAwaited === true);
+  if (awaited.length === 0) return undefined;
+  // A founder that is connected mostly waits for the same missing one.
+  const absent = awaited.filter(({ connected }) => !connected).map(absenceOf);
+  const missing = absent.length > 0 ? absent : awaited.map(({ name }) => `${name} (it has not met all the others)`);
+  return (
+    `this node has no log yet, and a new cluster begins only once all its founders have met. Missing: ${missing.join(', ')}. ` +
+    'Start every founder after holdfast init, and let each reach all others. If a directory is refused because it ' +
+    'was made again, empty it and run holdfast init --rejoin yes'
+  );
+}
+
+/** Returns undefined if enough voters are connected to elect a leader. `members` include this node. */
 export function whyNoMajority(members: readonly MemberState[]): string | undefined {
+  // A reason for a refusal is a peer's own text.
+  return (whyNoFirstElection(members) ?? whyTooFew(members))?.replace(/[^ -<>-~]/g, ' ');
+}
+
+function whyTooFew(members: readonly MemberState[]): string | undefined {
   const voters = members.filter(({ role }) => role === 'voter');
   const needed = Math.floor(voters.length / 2) + 1;
   const present = voters.filter(counts).length;
   if (voters.length === 0 || present >= needed) return undefined;
   const missing = voters.filter((voter) => !counts(voter)).map(absenceOf);
-  const text =
+  return (
     `no majority: ${present} of ${voters.length} voters can vote, and ${needed} must. ` +
-    `Missing: ${missing.join(', ')}. ${adviceOf(voters, needed)}`;
-  // A reason for a refusal is a peer's own text.
-  return text.replace(/[^ -<>-~]/g, ' ');
+    `Missing: ${missing.join(', ')}. ${adviceOf(voters, needed)}`
+  );
 }
 
 /** Returns undefined if the member is a voter whose vote counts. */

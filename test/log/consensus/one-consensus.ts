@@ -197,6 +197,8 @@ export class Follower {
         names.map((name, i) => ({ id: i + 1, name, host: 'h', peerPort: i + 1, clientPort: i + 1 })),
       ),
       incarnation: '01'.repeat(16),
+      // As after holdfast start, the node need not meet its founders first.
+      founders: [],
       ...options,
       id: 1,
       store: this.store,
