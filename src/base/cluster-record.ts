@@ -7,9 +7,14 @@ export interface ClusterRecord extends ClusterLabel {
   readonly clusterId: string;
   /** Id of the cluster that this one has replaced. */
   readonly predecessor?: string | undefined;
+  /**
+   * Id of the cluster whose backup `holdfast restore` has made this one from, until an operator says that this one
+   * replaces it. It stands in place of `predecessor`, so that older releases take this cluster for no successor either.
+   */
+  readonly copyOf?: string | undefined;
   /** Incarnations of the founders, if `holdfast start` founded it. */
   readonly founders?: readonly string[] | undefined;
-  /** True if an operator has ordered that this cluster takes the predecessor's place. Otherwise it may be a mere copy. */
+  /** True if an operator has ordered that this cluster takes the predecessor's place. The old nodes then stop serving. */
   readonly isOrdered?: boolean | undefined;
   /** Place in the order of foundings: higher than in any record that the founder found in the store. */
   readonly serial?: number | undefined;
@@ -41,6 +46,10 @@ export interface StoredCluster {
 
 /** Record of a cluster, with the time at which it was last written. */
 export type Recorded = Pick<StoredCluster, 'record' | 'recordedMs'>;
+
+/** Returns the id of the cluster that this one has replaced, or is a copy of. */
+export const parentOf = (record: ClusterRecord | undefined): string | undefined =>
+  record?.predecessor ?? record?.copyOf;
 
 /** Most clusters in `predecessorIndexes`, which keeps a record small. Those left out count as grown. */
 const PREDECESSORS_MAX = 100;

@@ -36,6 +36,8 @@ export interface Founding {
   readonly backup?: BackupPoint;
   /** Id of the cluster that this one replaces on an operator's order (recovery-order.ts). */
   readonly replaces?: string;
+  /** True if `holdfast restore` has made it, and no operator has said that it replaces the cluster of `backup`. */
+  readonly isCopy?: boolean;
   /** Name of the founder that made the decision; by default the first one with data. */
   readonly by?: string;
   /** True if only that founder has the state at `backup`, from its old directory. The others fetch it from there. */
@@ -68,6 +70,8 @@ export interface EmptyAnswer {
   readonly restoredAs: string;
   /** Text of its recovery order; absent: none. */
   readonly order?: string;
+  /** Ids of the clusters that it is entitled to replace, by replaces-cluster or by their directory; absent: none. */
+  readonly mayReplace?: readonly string[];
   /** Id of the successor for which it waits with the whole directory of an older cluster; absent: it has none. */
   readonly waitsFor?: string;
   /** Reason why no cluster may be founded with it; '': none. */
@@ -130,10 +134,11 @@ const isBackupPoint = (value: unknown): boolean =>
 
 export function isFounding(value: unknown): value is Founding {
   if (!isRecord(value)) return false;
-  const { clusterId, founders, backup, replaces = '', by = '', isFromSurvivor = false } = value;
+  const { clusterId, founders, backup, replaces = '', by = '', isFromSurvivor = false, isCopy = false } = value;
   return (
     areTexts(clusterId, replaces, by) &&
     typeof isFromSurvivor === 'boolean' &&
+    typeof isCopy === 'boolean' &&
     Array.isArray(founders) &&
     founders.every((founder) => isRecord(founder) && isIncarnation(founder['incarnation']) && isMember(founder)) &&
     (backup === undefined || isBackupPoint(backup))
@@ -154,13 +159,21 @@ export function isInquiry(value: unknown): value is Inquiry {
 
 export function isInquiryAnswer(value: unknown): value is InquiryAnswer {
   if (!isRecord(value) || !areTexts(value['name']) || !isLabel(value['label'])) return false;
-  const { kind, founders, founding, order = '', replaces = '', waitsFor = '', redisFiles = '' } = value;
+  const {
+    kind,
+    founders,
+    founding,
+    order = '',
+    replaces = '',
+    waitsFor = '',
+    redisFiles = '',
+    mayReplace = [],
+  } = value;
   if (!areTexts(order, replaces, waitsFor, redisFiles)) return false;
   if (kind === 'empty')
     return (
       isIncarnation(value['incarnation']) &&
-      Array.isArray(founders) &&
-      founders.every((name) => areTexts(name)) &&
+      [founders, mayReplace].every((list) => Array.isArray(list) && list.every((item) => areTexts(item))) &&
       typeof value['mayRestore'] === 'boolean' &&
       areTexts(value['store'], value['restoredAs'], value['objection'], value['obstacle'])
     );

@@ -1,5 +1,6 @@
 // Runs `holdfast disown`: declares in the object store that a successor, such as a trial of a recovery, replaces nothing.
 // src/log/founding/succession.ts says what the nodes make of it.
+import { parentOf } from '../base/cluster-record.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import { CLUSTER_ID } from '../node/recovery-order.ts';
@@ -32,7 +33,7 @@ export async function disown([id, ...rest]: readonly string[]): Promise<void> {
   }
 }
 
-/** Returns the id of the cluster that this one has replaced. Throws if this one cannot be disowned. */
+/** Returns the id of the cluster that this one has replaced, or is a copy of. Throws if this one cannot be disowned. */
 async function replacedBy(store: ObjectStore, id: string): Promise<string> {
   const ids = await listClusters(store);
   if (!ids.includes(id)) throw new OperationalError('CONFIG', `${store.location} has no cluster ${id}`);
@@ -47,7 +48,7 @@ async function replacedBy(store: ObjectStore, id: string): Promise<string> {
         'CONFIG',
         `cluster ${id} is not disowned, since it has a successor itself: cluster ${other}. If that was a trial, disown it first`,
       );
-  const predecessor = (await readRecord(store, id)).record?.predecessor;
+  const predecessor = parentOf((await readRecord(store, id)).record);
   if (predecessor !== undefined) return predecessor;
   throw new OperationalError('CONFIG', `cluster ${id} has replaced no other cluster: give the id of the successor`);
 }

@@ -57,12 +57,14 @@ empty, and the object store has no backup of it. Otherwise it waits, and says wh
   --cluster-size N      found the cluster with the first N of peers, by their names (all)
   --cluster-name NAME   the name of its backups in the object store
   --restore-if-empty yes
-                        if all members are empty, restore the newest backup. Later writes are lost
+                        if all members are empty, restore the newest backup with this cluster-name. Later writes are lost
   --restore-to-moment ID MOMENT [ignore-checkpoints]
                         replace the cluster ID by its backup of a time or a log index, once all founders have this setting
   --restore-from-survivor ID NAME [MOMENT] [ignore-checkpoints]
                         replace it likewise by the data of the member NAME, if the others are lost. With
                         ignore-checkpoints, both go past checkpoints that the replay does not match, and log them
+  --replaces-cluster ID the cluster ID is gone for good, and this one takes its place. Needed after holdfast restore,
+                        for --restore-to-moment without its directories, and for a backup without a name
 
 ${FILE}`,
   },
@@ -70,7 +72,7 @@ ${FILE}`,
     usage: ['[FILE] [--rejoin yes] [--join HOST:PORT] [--directive value ...]'],
     summary: "create this node's data directory (run once)",
     text: `Run it once on each machine, then \`holdfast serve\` with the same configuration. A node without a data directory does
-not start, so an unmounted disk never becomes a new, empty cluster.
+not start, so an unmounted disk never becomes a new, empty cluster. A new cluster begins once all its members have met.
 
   --rejoin yes          for a member whose directory is lost: it rejoins the cluster
   --join HOST:PORT      for a member that was added later, or whose cluster has changed members since it was created

@@ -65,6 +65,7 @@ export class RestoredDirectories {
         : `start it here with: holdfast local --nodes ${members.length} --dir ${root}`,
       `${isSharded ? '' : 'or '}copy each directory to its machine, and run there: holdfast start FILE; or holdfast init FILE, holdfast serve FILE`,
       membersText(members),
+      ...(predecessor === '' ? [] : [replacingText([predecessor])]),
     ];
   }
 
@@ -133,6 +134,10 @@ export class RestoredDirectories {
     }
   }
 }
+
+/** Says how restored clusters become the successors of these, which a trial must not. */
+export const replacingText = (originals: readonly string[]): string =>
+  `if this is no trial, and the original is gone for good, add to every FILE: replaces-cluster ${originals.join(' ')}`;
 
 function membersText(members: readonly RestoredMember[]): string {
   const names = members.flatMap(({ name }) => name ?? []);

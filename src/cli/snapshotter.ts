@@ -221,7 +221,7 @@ function recordKeeperOf(
 ): RecordKeeper {
   const note = isChild ? new NotedRecord(values.dir, clusterId, logger, store.location) : undefined;
   const wanted = { ...labelOf(values), clusterId, ...originIn(clusterId, values, logger) };
-  return new RecordKeeper(store, wanted, logger, note);
+  return new RecordKeeper(store, wanted, logger, note, values['replaces-cluster']);
 }
 
 /** Returns what the data directory says about the cluster's origin. */

@@ -14,8 +14,14 @@ export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
 const momentText = (moment: Moment): string =>
   moment.kind === 'index' ? String(moment.index) : new Date(moment.timeMs).toISOString();
 
-/** Returns undefined if there is no order. Throws OperationalError CONFIG for a faulty one. */
+/** Returns undefined if there is no order. Throws OperationalError CONFIG for a faulty one, or a faulty replaces-cluster. */
 export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder | undefined {
+  const badId = values['replaces-cluster'].find((id) => !CLUSTER_ID.test(id));
+  if (badId !== undefined)
+    throw new OperationalError(
+      'CONFIG',
+      `replaces-cluster: expected ids of clusters with spaces between them, not '${badId}'`,
+    );
   const isFromSurvivor = values['restore-from-survivor'].length > 0;
   const directive = isFromSurvivor ? 'restore-from-survivor' : 'restore-to-moment';
   const wrong = (problem: string): OperationalError => new OperationalError('CONFIG', `${directive}: ${problem}`);

@@ -1,4 +1,5 @@
 // Finds the cluster that a command means in an object store, or lists the clusters there for the operator to choose.
+import type { ClusterRecord } from '../base/cluster-record.ts';
 import { OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
 import type { ClusterLabel } from '../base/inquiry.ts';
@@ -62,7 +63,7 @@ async function labelledCluster(plain: ObjectStore, label: ClusterLabel): Promise
 }
 
 async function rowOf(store: ObjectStore, plain: ObjectStore, id: string): Promise<string[]> {
-  const { name, shard, predecessor } = await namesOf(plain, id);
+  const { name, shard, predecessor, copyOf } = await namesOf(plain, id);
   const catalog = await readCatalog(store, id);
   const span = await restorableSpan(store, catalog);
   const storedMs = greatest(
@@ -70,15 +71,13 @@ async function rowOf(store: ObjectStore, plain: ObjectStore, id: string): Promis
     0,
   );
   const times = [span?.fromMs ?? 0, span?.toMs ?? 0, storedMs].map((ms) => (ms === 0 ? '' : timeText(ms)));
-  const replaces = predecessor !== undefined && (await isDisowned(plain, id)) ? '(disowned)' : predecessor;
+  const origin = copyOf === undefined ? predecessor : `(copy of ${copyOf})`;
+  const replaces = origin !== undefined && (await isDisowned(plain, id)) ? '(disowned)' : origin;
   // A name may hold characters that control a terminal.
   return [id, name, shard, ...times, replaces ?? ''].map((cell) => cell.replace(/\p{C}/gu, '?') || '-');
 }
 
-async function namesOf(
-  plain: ObjectStore,
-  id: string,
-): Promise<ClusterLabel & { readonly predecessor?: string | undefined }> {
+async function namesOf(plain: ObjectStore, id: string): Promise<Omit<ClusterRecord, 'clusterId'>> {
   try {
     return (await readRecord(plain, id)).record ?? { name: '', shard: '' };
   } catch (thrown) {

@@ -181,8 +181,9 @@ test(
     // The receiver's entries are stamped ahead.
     const downMs = Date.now() + AHEAD_MS;
     await until('the archives to end', () => Date.now() > downMs);
-    expect(await world.restore('latest')).toMatch(/^0 /);
-    await world.valuesOfCopies(KEYS, '--object-store', world.store, '--archive-interval-seconds', '1');
+    const line = /^0 [^]*(replaces-cluster \w+ \w+)$/.exec(await world.restore('latest'))![1]!;
+    const directives = ['--object-store', world.store, '--archive-interval-seconds', '1', ...`--${line}`.split(' ')];
+    await world.valuesOfCopies(KEYS, ...directives);
     await world.untilArchived(...world.shards.alive);
     await Promise.all(world.shards.alive.map((node) => node.kill9()));
     expect(await world.restore(new Date(downMs).toISOString(), '--dry-run')).toMatch(/^1 [^]*nothing was restored/);

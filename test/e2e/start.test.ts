@@ -122,6 +122,7 @@ test('a single container without a volume comes back from its bucket, but not as
   const encrypted = ['--object-store-key-file', keys, '--disk-encryption', 'yes'];
   const common = [
     ...encrypted,
+    ...['--cluster-name', 'shop'],
     '--object-store',
     store,
     '--restore-if-empty',
@@ -184,8 +185,9 @@ test('a cluster that an older release has founded keeps the old reply forms, upg
   const set = await StatefulSet.make(1);
   const { digest } = unpackOlderData('4f90635', set.dir);
   fs.renameSync(path.join(set.dir, 'n1'), set.volume(0));
+  const unnamed = set.clusterId(0);
   set.directives = () => [
-    ...['--node-id', 'n1', '--enable-debug-command', 'yes'],
+    ...['--node-id', 'n1', '--enable-debug-command', 'yes', '--replaces-cluster', unnamed],
     // Without a snapshotter, the backup stays that of the older release.
     ...['--object-store', path.join(set.dir, 'objects'), '--restore-if-empty', 'yes', '--snapshotter', 'no'],
   ];

@@ -180,3 +180,23 @@ test('a store that fails, a record of a later release and a note that cannot be 
   expect(String(store.objects.get(KEY)?.content)).toBe('{"format":2}');
   expect(warnings.slice(-2)).toEqual(Array(2).fill(expect.stringContaining('not in the object store yet')));
 });
+
+test.each([
+  ['holdfast init', undefined],
+  ['holdfast start', { clusterId: 'c', founders: FOUNDING.founders, isCopy: true }],
+])('a restore that %s has begun is a successor only once replaces-cluster names its original', async (_, founding) => {
+  const store = new MemoryStore();
+  const label = { name: 'shop', shard: '' };
+  await writeClusterRecord(store, { ...label, clusterId: 'old', serial: 1 });
+  for (const id of ['old', 'c']) await store.put(segmentKey(id, 1, 9), []);
+  const warn = vi.fn();
+  const descentWith = async (...replaced: string[]): Promise<unknown> => {
+    const wanted = { ...label, clusterId: 'c', ...originOf(founding, 'old') };
+    await new RecordKeeper(store, wanted, { ...silentLogger, warn }, undefined, replaced).check();
+    return descentOf(await storedClusters(store, label), []);
+  };
+  expect(await descentWith('other')).toEqual({ kind: 'several', ids: ['c', 'old'] });
+  expect(await descentWith('old')).toMatchObject({ kind: 'one', last: { id: 'c' } });
+  expect(await descentWith()).toMatchObject({ kind: 'one', last: { id: 'c' } });
+  expect(warn.mock.calls).toEqual([[{ original: 'old' }, expect.stringContaining('set replaces-cluster old')]]);
+});

@@ -160,7 +160,7 @@ export function foundedAfter(
 function sourceOf(cluster: StoredCluster, others: readonly StoredCluster[]): StoredCluster | undefined {
   const { record, hasData } = cluster;
   if (!leftNoBackup(cluster)) return cluster;
-  if (record?.isOrdered === true) return cluster;
+  if (record?.isOrdered === true || record?.copyOf !== undefined) return cluster;
   // No cluster begins empty over archived writes, even if they cannot be restored.
   const own = hasData ? cluster : undefined;
   if (record?.predecessor === undefined) return own;

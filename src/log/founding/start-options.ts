@@ -74,6 +74,8 @@ export interface StartOptions {
   /** Id of the only cluster that this node may enter; '': any. */
   readonly clusterId: string;
   readonly mayRestore: boolean;
+  /** Ids in replaces-cluster: an operator has said that these clusters are gone, and that this one takes their place. */
+  readonly replaced: readonly string[];
   readonly order?: RecoveryOrder | undefined;
   readonly former?: FormerNode | undefined;
   /** Output of holdfast restore in the directory: the id that it has given the new cluster, and the state. */

@@ -20,6 +20,9 @@
 //   meanwhile.
 // - [whole-data-stay] restore-if-empty does not act while a founder waits for a successor with the whole directory of
 //   an older cluster. That successor may be a trial, whose backup lacks acknowledged writes.
+// - [replaces-by-right] A new cluster takes the place of another only if an operator has named that one in
+//   replaces-cluster, or a founder with a recovery order has its directory, or restore-if-empty finds it under this very
+//   cluster-name. An idle cluster looks like a lost one, and a trial like a recovery.
 // - [not-beside-redis] No cluster begins empty while a node has Redis's files, whose owner expects those data. They
 //   stop neither a restore nor a node that enters a cluster.
 import { assert } from '../../base/assert.ts';
@@ -61,6 +64,7 @@ interface Origin {
   /** Set if an operator's restore has chosen the id. */
   readonly clusterId?: string;
   readonly predecessor?: string | undefined;
+  readonly copyOf?: string | undefined;
   readonly backup?: BackupPoint | undefined;
   /** Set if the new cluster comes from a recovery order. */
   readonly order?: RecoveryOrder;
@@ -85,6 +89,9 @@ const waiting = (reason: string): OperationalError => new OperationalError('PEER
 const isFoundedBy = (member: MemberAnswer, { clusterId, founders }: Founding): boolean =>
   member.clusterId === clusterId &&
   (member.founding?.founders ?? founders).every(({ incarnation }, i) => incarnation === founders[i]?.incarnation);
+
+const mayReplace = (founders: readonly EmptyAnswer[], clusterId: string): boolean =>
+  founders.some((founder) => founder.mayReplace?.includes(clusterId) === true);
 
 export class Starter {
   readonly #options: StartOptions;
@@ -124,6 +131,7 @@ export class Starter {
   get #ownAnswer(): EmptyAnswer {
     const { self, label, incarnation, mayRestore, clusterId, objection, backups, restored, former } = this.#options;
     const redisFiles = this.#options.redisFiles();
+    const replaceable = [...this.#options.replaced, ...(former === undefined ? [] : [former.clusterId])];
     return {
       kind: 'empty',
       name: self.name,
@@ -134,6 +142,7 @@ export class Starter {
       mayRestore,
       restoredAs: restored?.clusterId ?? '',
       ...this.#order,
+      ...(replaceable.length > 0 && { mayReplace: replaceable }),
       ...(former?.successor !== undefined && { waitsFor: former.successor }),
       ...(redisFiles !== '' && { redisFiles }),
       objection:
@@ -342,22 +351,30 @@ export class Starter {
     const mayRestore = replies.some((reply) => reply.mayRestore);
     const origin = replies.some(({ restoredAs }) => restoredAs !== '')
       ? yield* this.#restoredOrigin(replies)
-      : ((order && (yield* this.#orderedOrigin(order, incarnations, mayRestore))) ??
+      : ((order && (yield* this.#orderedOrigin(order, replies, mayRestore))) ??
         (backups && (yield* this.#storedOrigin(backups, replies, mayRestore))));
-    const { predecessor, backup, order: obeyed } = origin ?? {};
+    const { predecessor, copyOf, backup, order: obeyed } = origin ?? {};
     if (backup === undefined) this.#demandNoRedisFiles(answers, mayRestore);
     yield* this.#succession.demandNotDisowned();
     const again = this.#agreed(yield* this.#askAll('found'));
     if (again.some(({ incarnation }, i) => incarnation !== incarnations[i]))
       throw waiting('a founder has lost its directory during the founding, which begins again');
     const clusterId = origin?.clusterId ?? sha256Hex(JSON.stringify([incarnations, predecessor, backup])).slice(0, 16);
-    const record = { ...label, clusterId, predecessor, founders: incarnations, ...(obeyed && { isOrdered: true }) };
+    const record = {
+      ...label,
+      clusterId,
+      predecessor,
+      copyOf,
+      founders: incarnations,
+      ...(obeyed && { isOrdered: true }),
+    };
     if (backups !== undefined) yield* backups.record({ ...record, ...placeAfter(this.#listed, predecessor) });
     const founders = this.#founders.map((node, i): Founder => ({ ...node, id: i + 1, incarnation: incarnations[i]! }));
     const founding: Founding = {
       clusterId,
       founders,
       ...(backup && { backup }),
+      ...(copyOf !== undefined && { isCopy: true }),
       ...(by === undefined ? {} : { by }),
       ...(obeyed && { replaces: obeyed.clusterId, isFromSurvivor: by !== undefined }),
     };
@@ -431,7 +448,12 @@ export class Starter {
         `${lacking?.name} lacks the restore for cluster ${wanted}: copy the same restore to all members with data, and restart them`,
       );
     const { clusterId, backup } = restored;
-    const origin = { clusterId, predecessor: backup.clusterId || undefined, backup };
+    const parent = backup.clusterId || undefined;
+    const origin = {
+      clusterId,
+      backup,
+      ...(mayReplace(replies, backup.clusterId) ? { predecessor: parent } : { copyOf: parent }),
+    };
     if (backups === undefined) return origin;
     this.#demandNoObstacle(false);
     const stored = yield* this.#list(false);
@@ -445,13 +467,21 @@ export class Starter {
   }
 
   /** Carries out a recovery order. Returns undefined if the store shows that this was done before. */
-  *#orderedOrigin(order: RecoveryOrder, empty: readonly string[], mayRestore: boolean): Job<Origin | undefined> {
+  *#orderedOrigin(
+    order: RecoveryOrder,
+    founders: readonly EmptyAnswer[],
+    mayRestore: boolean,
+  ): Job<Origin | undefined> {
     const { self } = this.#options;
+    const empty = founders.map(({ incarnation }) => incarnation);
     const { clusterId } = order;
     this.#demandNoObstacle(mayRestore);
     const stored = yield* this.#list(mayRestore);
     if (wasReplaced(clusterId, stored, empty)) return undefined;
     const named = (all: readonly StoredCluster[]): StoredCluster | undefined => all.find(({ id }) => id === clusterId);
+    // A survivor has the directory, and an order for an unknown cluster fails with an error of its own.
+    if (order.survivor === undefined && named(stored) !== undefined && !mayReplace(founders, clusterId))
+      throw this.#blocked(unprovenText(clusterId), STORE_PAUSE_MS, mayRestore);
     const backup = yield* this.#takeOver(mayRestore, {
       progress: `${self.name} is carrying out ${order.text}`,
       restore: () => this.#restoreFor(order, stored),
@@ -490,6 +520,9 @@ export class Starter {
     const { last, source } = descent;
     if (keepers.length > 0) throw this.#blocked(keptText(backups, keepers, source ?? last), STORE_PAUSE_MS, mayRestore);
     const nobody = this.#options.former === undefined ? 'all members are empty' : 'no member has a newer directory';
+    const { name } = this.#options.label;
+    if ((name === '' || last.record?.name !== name) && !mayReplace(founders, last.id))
+      throw this.#blocked(unnamedText(backups, nobody, last, source, mayRestore), STORE_PAUSE_MS, mayRestore);
     if (!mayRestore) throw this.#blocked(unwantedText(backups, nobody, last, source), STORE_PAUSE_MS, mayRestore);
     const backup = yield* this.#takeOver(mayRestore, {
       progress: restoringText((source ?? last).id),
@@ -594,7 +627,8 @@ function severalText({ location }: Backups, keepers: readonly EmptyAnswer[], ids
     );
   return (
     `all members are empty, and ${several}. ` +
-    `Choose one with restore-to-moment ID MOMENT, or holdfast restore --cluster ID --at MOMENT. To begin empty, ${ELSEWHERE}`
+    'If one was a trial, run holdfast disown with its id. Otherwise choose one: set both restore-to-moment ID MOMENT and ' +
+    `replaces-cluster ID. To begin empty, ${ELSEWHERE}`
   );
 }
 
@@ -612,5 +646,28 @@ const unwantedText = (
   source === undefined
     ? `${nobody}, but ${location} shows that cluster ${last.id} has run, and may have taken writes that were never archived. ` +
       'Bring its directories back, or accept the loss with restore-if-empty yes'
-    : `${nobody}, and ${location} has a backup of cluster ${source.id}${last.record?.name ? '' : ', which has no name and so may be this one'}. Bring its directories back, or ` +
-      `restore it with restore-if-empty yes or holdfast restore, or choose a moment with restore-to-moment. To begin empty, ${ELSEWHERE}`;
+    : `${nobody}, and ${location} has a backup of cluster ${source.id}. Bring its directories back, or restore it with ` +
+      `restore-if-empty yes, or choose a moment with restore-to-moment ${last.id} MOMENT and replaces-cluster ${last.id}. ` +
+      `To begin empty, ${ELSEWHERE}`;
+
+function unnamedText(
+  { location }: Backups,
+  nobody: string,
+  { id, record }: StoredCluster,
+  source: StoredCluster | undefined,
+  mayRestore: boolean,
+): string {
+  const found = source === undefined ? `a record of cluster ${id}` : `a backup of cluster ${source.id}`;
+  const [why, setting] = record?.name
+    ? ['these nodes have no cluster-name', `cluster-name ${record.name} on all nodes`]
+    : ['it has no name', `replaces-cluster ${id}`];
+  return (
+    `${nobody}, and ${location} has ${found}, which may or may not be this one, since ${why}. If it is, bring its ` +
+    `directories back, or set ${mayRestore ? '' : 'restore-if-empty yes and '}${setting}. To begin empty, ${ELSEWHERE}`
+  );
+}
+
+const unprovenText = (clusterId: string): string =>
+  `restore-to-moment names cluster ${clusterId}, but no founder has a directory of it, so it may still run elsewhere. ` +
+  `If it is gone for good, set replaces-cluster ${clusterId} too: its nodes then never serve again. For a trial, use ` +
+  'holdfast restore, or a copy of the object store';

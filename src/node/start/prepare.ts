@@ -56,6 +56,8 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
   // A container's first process gets only the signals that it handles.
   const stop = (): never => process.exit(0);
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  if (values['restore-if-empty'] && values['cluster-name'] === '')
+    logger.warn({}, 'restore-if-empty restores no backup by itself without a cluster-name');
   exchangeNodes(around);
   if (hasNode(dir) && wasReplaced(dir) && readIdentity(dir).clusterId !== recoveryOrderOf(values)?.clusterId)
     logger.warn(
@@ -150,6 +152,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
     label: labelOf(values),
     clusterId: values['cluster-id'],
     mayRestore: values['restore-if-empty'],
+    replaced: values['replaces-cluster'],
     order,
     former: former && { ...former, resume },
     restored,

@@ -9,7 +9,7 @@ export const startDirectives = {
     expected: 'a name of up to 128 letters, digits, ., - and _',
     docs:
       'Name under which the backups of this cluster stand in the object store; unlike the id, it survives a restore. ' +
-      'Clusters that share a store need different names. Empty: every backup there may be of this cluster.',
+      'Clusters that share a store need different names. restore-if-empty finds its backup by this name.',
   }),
   'cluster-size': int(0, 0, 9, {
     group: 'cluster',
@@ -22,8 +22,16 @@ export const startDirectives = {
     group: 'cluster',
     scope: 'node',
     docs:
-      'yes: if all members are empty, holdfast start restores the newest backup. Writes that were not archived are ' +
-      'lost. Set it only where no earlier instance of the cluster can still run.',
+      'yes: if all members are empty, holdfast start restores the newest backup with this cluster-name. Writes that ' +
+      'were not archived are lost. Set it only where no earlier instance of the cluster can still run.',
+  }),
+  'replaces-cluster': textList([], {
+    group: 'cluster',
+    scope: 'node',
+    docs:
+      'Ids of clusters that are gone for good, and whose place this one takes in the object store. It is needed for ' +
+      'restore-to-moment if all directories are lost, for restore-if-empty if the backup has no name, and after ' +
+      'holdfast restore. Never set it for a trial. It concerns no other cluster, so it may stay set.',
   }),
   'restore-to-moment': textList([], {
     group: 'cluster',

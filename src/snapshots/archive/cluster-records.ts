@@ -1,7 +1,8 @@
 // Records that tell the clusters in an object store apart, since a restored cluster has a new id.
 //
 //   cluster-ID/cluster.json   format 1: {"format": 1, "clusterId": …, "name": …, "shard": …, "predecessor"?: …,
-//                             "founders"?: […], "isOrdered"?: true, "serial"?: …, "predecessorIndexes"?: {ID: …}}
+//                             "copyOf"?: …, "founders"?: […], "isOrdered"?: true, "serial"?: …,
+//                             "predecessorIndexes"?: {ID: …}}
 //   cluster-ID/disowned       empty: an operator has declared that this cluster replaces nothing.
 //
 // Valid: the format is known, the id is the folder's, and every field has its type. `holdfast start` writes the record
@@ -13,6 +14,7 @@ import {
   type ClusterRecord,
   hasGrownSince,
   indexAtFounding,
+  parentOf,
   placeAfter,
   type Recorded,
   type StoredCluster,
@@ -53,8 +55,9 @@ export function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord 
     if (!(thrown instanceof SyntaxError)) throw thrown;
   }
   if (!isRecord(file) || file['format'] !== FORMAT || file['clusterId'] !== clusterId) return undefined;
-  const { predecessor, founders, serial, predecessorIndexes } = file;
+  const { predecessor, copyOf, founders, serial, predecessorIndexes } = file;
   if (!isLabel(file) || (predecessor !== undefined && typeof predecessor !== 'string')) return undefined;
+  if (copyOf !== undefined && typeof copyOf !== 'string') return undefined;
   if (founders !== undefined && !(Array.isArray(founders) && founders.every(isIncarnation))) return undefined;
   if (serial !== undefined && !isCount(serial)) return undefined;
   if (predecessorIndexes !== undefined && !areIndexes(predecessorIndexes)) return undefined;
@@ -64,6 +67,7 @@ export function recordFrom(bytes: Uint8Array, clusterId: string): ClusterRecord 
     name: file.name,
     shard: file.shard,
     predecessor,
+    copyOf,
     founders,
     ...ordered,
     serial,
@@ -121,7 +125,7 @@ export async function storedClusters(store: ObjectStore, label: ClusterLabel): P
   const foreign: Recorded[] = [];
   for (const id of await listClusters(store)) {
     const { record, recordedMs } = await readRecord(store, id);
-    const disowned = record?.predecessor !== undefined && (await isDisowned(store, id));
+    const disowned = parentOf(record) !== undefined && (await isDisowned(store, id));
     if (record !== undefined && !mayBeSame(record, label)) {
       if (!disowned) foreign.push({ record, recordedMs });
       continue;
@@ -178,13 +182,21 @@ export async function nameCluster(store: ObjectStore, wanted: ClusterRecord, kno
   return { record: next, wasLost };
 }
 
+/** Lets a restored copy take the place of the cluster that it was made from, whose archive it stands for as it is now. */
+export async function makeSuccessor(store: ObjectStore, { copyOf, ...copy }: ClusterRecord): Promise<ClusterRecord> {
+  const successor = { ...copy, predecessor: copyOf };
+  const record = { ...successor, predecessorIndexes: (await placeIn(store, successor)).predecessorIndexes };
+  await writeClusterRecord(store, record);
+  return record;
+}
+
 /**
  * Returns a record for a cluster whose own is not known; undefined if there is nothing to say. The record stands for the
  * predecessor's archive as it is now. A store without a backup of the cluster is new to it, and gets no claim.
  */
 async function madeUp(store: ObjectStore, wanted: ClusterRecord): Promise<ClusterRecord | undefined> {
   const hasRunHere = wanted.founders !== undefined && (await hasBackup(store, wanted.clusterId));
-  if (!hasRunHere && wanted.name === '' && wanted.shard === '' && wanted.predecessor === undefined) return undefined;
+  if (!hasRunHere && wanted.name === '' && wanted.shard === '' && parentOf(wanted) === undefined) return undefined;
   const record = { ...wanted, ...(await placeIn(store, wanted)) };
   return hasRunHere ? record : { ...record, founders: undefined, isOrdered: undefined };
 }
@@ -192,6 +204,7 @@ async function madeUp(store: ObjectStore, wanted: ClusterRecord): Promise<Cluste
 /** Returns true if the stored record was made up: it says less, or stands for more of the predecessor's archive. */
 function lacksOrigin(stored: ClusterRecord, known: ClusterRecord): boolean {
   if (stored.founders === undefined && known.founders !== undefined) return true;
+  if (parentOf(stored) === undefined && parentOf(known) !== undefined) return true;
   const { predecessor } = known;
   if (predecessor === undefined) return false;
   const endOf = (record: ClusterRecord): number | undefined => indexAtFounding({ record, recordedMs: 0 }, predecessor);

@@ -5,13 +5,14 @@
 // - The record comes back as it was last seen, also after a restart: each snapshotter beside a node keeps a note of it.
 // - The configured label is applied only once after a start. Snapshotters whose configurations differ, as while a
 //   cluster is renamed node by node, do not take turns in rewriting it.
+// - A cluster from `holdfast restore` becomes a successor only if replaces-cluster names the cluster that it is a copy of.
 // - A store that fails here disturbs neither archive nor retention.
 import type { ClusterRecord } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Founding } from '../../base/inquiry.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
-import { nameCluster } from '../archive/cluster-records.ts';
+import { hasBackup, makeSuccessor, nameCluster } from '../archive/cluster-records.ts';
 
 /** Copy of the record that outlives the process. Real: src/snapshots/install/noted-record.ts. */
 export interface RecordNote {
@@ -24,8 +25,9 @@ export interface RecordNote {
  * restored. Neither tells where the predecessor's archive ended: a restore may have stopped before that.
  */
 export function originOf(founding: Founding | undefined, restoredId?: string): Partial<ClusterRecord> {
+  const parent = (founding?.replaces ?? founding?.backup?.clusterId ?? restoredId) || undefined;
   return {
-    predecessor: (founding?.replaces ?? founding?.backup?.clusterId ?? restoredId) || undefined,
+    ...(founding === undefined || founding.isCopy === true ? { copyOf: parent } : { predecessor: parent }),
     founders: founding?.founders.map(({ incarnation }) => incarnation),
     ...(founding?.replaces !== undefined && { isOrdered: true }),
   };
@@ -35,13 +37,22 @@ export class RecordKeeper {
   readonly #store: ObjectStore;
   readonly #logger: Logger;
   readonly #note: RecordNote | undefined;
+  readonly #replaced: readonly string[];
+  #hasWarned = false;
   /** Record by the configuration and the data directory. Its label is empty once the store has had it. */
   #wanted: ClusterRecord;
   /** Record as it was last seen in the store. */
   #known: ClusterRecord | undefined;
 
-  /** `store` must be opened without keys, since the clusters' records are not encrypted. */
-  constructor(store: ObjectStore, wanted: ClusterRecord, logger: Logger, note?: RecordNote) {
+  /** `store` must be opened without keys, since the clusters' records are not encrypted. `replaced`: replaces-cluster. */
+  constructor(
+    store: ObjectStore,
+    wanted: ClusterRecord,
+    logger: Logger,
+    note?: RecordNote,
+    replaced: readonly string[] = [],
+  ) {
+    this.#replaced = replaced;
     this.#store = store;
     this.#wanted = wanted;
     this.#logger = logger;
@@ -52,8 +63,9 @@ export class RecordKeeper {
   /** Writes the record if the store lacks it. Returns false if the store has failed, which is logged. */
   async check(): Promise<boolean> {
     try {
-      const { record, wasLost } = await nameCluster(this.#store, this.#wanted, this.#known);
-      if (record === undefined) return true;
+      const { record: named, wasLost } = await nameCluster(this.#store, this.#wanted, this.#known);
+      if (named === undefined) return true;
+      const record = await this.#settled(named);
       const hasDroppedClaim = wasLost && this.#known?.isOrdered === true && record.isOrdered !== true;
       this.#wanted = { ...this.#wanted, name: '', shard: '' };
       this.#known = record;
@@ -74,5 +86,20 @@ export class RecordKeeper {
       this.#logger.warn({ reason: thrown.message }, "the cluster's name is not in the object store yet: trying again");
       return false;
     }
+  }
+
+  /** Makes a copy a successor if an operator has said so. Warns once of a copy that shares its original's store. */
+  async #settled(record: ClusterRecord): Promise<ClusterRecord> {
+    const { copyOf } = record;
+    if (copyOf === undefined) return record;
+    if (this.#replaced.includes(copyOf)) return makeSuccessor(this.#store, record);
+    if (!this.#hasWarned && (await hasBackup(this.#store, copyOf)))
+      this.#logger.warn(
+        { original: copyOf },
+        'this cluster is a restored copy, and does not replace its original in the object store: ' +
+          `if that is gone for good, set replaces-cluster ${copyOf} and restart the nodes`,
+      );
+    this.#hasWarned = true;
+    return record;
   }
 }

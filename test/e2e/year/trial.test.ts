@@ -1,4 +1,5 @@
-// A trial of restore-to-moment runs against the store of an idle production, and is disowned while production waits.
+// A trial of restore-to-moment runs against the store of an idle production. It replaces that only with
+// replaces-cluster, and is then disowned while production waits.
 // Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
@@ -12,7 +13,16 @@ test('production is warned of a trial, waits with whole data, and goes on once t
   const [store, keys] = [path.join(set.dir, 'bucket'), path.join(set.dir, 'keys')];
   fs.mkdirSync(store);
   fs.writeFileSync(keys, `first ${'5'.repeat(64)}\n`);
-  const common = ['--object-store', store, '--object-store-key-file', keys, '--archive-interval-seconds', '1'];
+  const common = [
+    '--cluster-name',
+    'shop',
+    '--object-store',
+    store,
+    '--object-store-key-file',
+    keys,
+    '--archive-interval-seconds',
+    '1',
+  ];
   const restart = async (...more: readonly string[]): Promise<void> => {
     await set.kill(...set.all);
     set.directives = (pod) => [
@@ -30,6 +40,9 @@ test('production is warned of a trial, waits with whole data, and goes on once t
 
   const index = /snapshot_index:(\d+)/.exec((await set.send(1, 'INFO', 'persistence')) as string)![1]!;
   trial.directives = () => [...common, '--restore-to-moment', own, index];
+  trial.start(0);
+  await trial.shows('ready', new RegExp(`^503 .*may still run elsewhere.* set replaces-cluster ${own}`), 0);
+  trial.directives = () => [...common, '--restore-to-moment', own, index, '--replaces-cluster', own];
   // An election on a busy machine lets the archive grow, and the trial then gives up until it is restarted.
   await until(
     'the trial',

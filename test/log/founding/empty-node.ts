@@ -90,6 +90,8 @@ export class EmptyNode {
       label: LABEL,
       clusterId: '',
       mayRestore: false,
+      // An operator who orders a recovery or restores by hand means it, unless the test says otherwise.
+      replaced: [options.order?.clusterId ?? options.restored?.backup.clusterId ?? []].flat(),
       restored: undefined,
       incarnation: incarnation(name.slice(-1)),
       objection: () => '',

@@ -42,7 +42,10 @@ describe('[none-overlooked] empty founders begin no cluster beside an earlier on
   test.each([
     ['the store has a backup of cluster old. Bring', [OLD]],
     ['the store has a backup of cluster old. Bring', [OLD, NEXT]],
-    ['a backup of cluster old, which has no name and so may be this one', [{ ...OLD, record: undefined }]],
+    [
+      'a backup of cluster old, which may or may not be this one, since it has no name',
+      [{ ...OLD, record: undefined }],
+    ],
     ['cluster old has run, and may have taken writes', [recorded('old', 10, { founders: 'abc' })]],
   ])('the founders wait without restore-if-empty: %s', (reason, stored) => {
     const n1 = new EmptyNode({ stored });
@@ -270,7 +273,9 @@ describe('[order-unanimous] a recovery order acts only if all founders have it',
 
   test('a node tells its order in every question and answer', () => {
     const n1 = new EmptyNode({ order: ORDER, stored: [OLD] });
-    expect(n1.asked('look', { order: ORDER.text })).toEqual(emptyAnswer('n1', { order: ORDER.text }));
+    expect(n1.asked('look', { order: ORDER.text })).toEqual(
+      emptyAnswer('n1', { order: ORDER.text, mayReplace: ['old'] }),
+    );
     n1.round();
     expect(n1.inquiries.map(({ order }) => order)).toEqual(Array(4).fill(ORDER.text));
   });

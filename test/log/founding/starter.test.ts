@@ -222,7 +222,14 @@ describe('the answer of an empty node', () => {
     const restored = { clusterId: 'new', backup: backupOf('old') };
     const n1 = new EmptyNode({ size: 2, hasStore: false, mayRestore: true, restored, objection: () => 'no' });
     expect(n1.asked('found')).toEqual(
-      emptyAnswer('n1', { founders: ['n1', 'n2'], store: '', mayRestore: true, restoredAs: 'new', objection: 'no' }),
+      emptyAnswer('n1', {
+        founders: ['n1', 'n2'],
+        store: '',
+        mayRestore: true,
+        restoredAs: 'new',
+        mayReplace: ['old'],
+        objection: 'no',
+      }),
     );
   });
 

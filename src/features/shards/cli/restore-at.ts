@@ -4,14 +4,14 @@
 // What must hold: no directory is usable before all are written and found to fit together.
 import fs from 'node:fs';
 import path from 'node:path';
-import type { StoredCluster } from '../../../base/cluster-record.ts';
+import { parentOf, type StoredCluster } from '../../../base/cluster-record.ts';
 import { entryIndex } from '../../../base/entry.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import type { ObjectStore } from '../../../base/interfaces/object-store.ts';
 import type { Moment } from '../../../base/moment.ts';
 import { parseMoment } from '../../../cli/moment.ts';
 import { directoriesFor, ofBackup, type Order, takeOrder } from '../../../cli/restore.ts';
-import { assertEmpty, type RestoredDirectories } from '../../../cli/restored-directories.ts';
+import { assertEmpty, type RestoredDirectories, replacingText } from '../../../cli/restored-directories.ts';
 import { surveyOf } from '../../../cli/second-copy.ts';
 import { descentOf } from '../../../log/founding/descent.ts';
 import { type NamedStore, openNamedStore } from '../../../node/store-options.ts';
@@ -80,7 +80,7 @@ function clusterLine({ id, modifiedMs, record }: StoredCluster): string {
     `cluster-name ${JSON.stringify(record?.name)}`,
     `last written at ${new Date(modifiedMs).toISOString()}`,
     `shard ${JSON.stringify(record?.shard)}`,
-    ...(record?.predecessor === undefined ? [] : [`restored from ${record.predecessor}`]),
+    ...(parentOf(record) === undefined ? [] : [`restored from ${parentOf(record)}`]),
   ];
   return `  ${facts.join(', ')}: --cluster ${id}`;
 }
@@ -160,6 +160,7 @@ class JointRestore {
     if (this.#order.dryRun) return out('dry run: these shards have every slot, and nothing was written');
     for (const name of this.#names) out(`shard ${name}: ${this.#copies.get(name)?.directories?.summary}`);
     out('copy each directory to its machine, and run holdfast start there. The shards open once they have all met.');
+    out(replacingText([...this.#copies.values()].map(({ cluster }) => cluster.id)));
   }
 
   /** A roster has the id of a cluster, mostly with the time at which it became a shard. */
