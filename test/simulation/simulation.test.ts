@@ -134,8 +134,16 @@ describe('the cluster in simulation', () => {
       'successors learned',
       'successors awaited',
       'directories resumed',
+      'strangers refused',
+      'copies begun',
     ])
       expect(totals.counts[name], name).toBeGreaterThan(0);
+  });
+
+  test('directories that init makes again begin no second history', () => {
+    const totals = newTotals();
+    for (let seed = 1; seed <= FOUNDING_SEEDS; seed++) addTo(totals, mustHold({ seed, founding: true, init: true }));
+    expect(totals.counts['made again beside a log']).toBeGreaterThan(0);
   });
 
   test('empty nodes found, enter and restore clusters while volumes are lost', () => {

@@ -93,6 +93,8 @@ export interface RunOptions extends Sizes {
   readonly founding?: boolean;
   /** With `founding`: whether an operator gives recovery orders; by default in half of the runs. */
   readonly orders?: boolean;
+  /** With `founding`: whether `holdfast init` makes the directories instead; by default in one run of ten. */
+  readonly init?: boolean;
   /** With `founding`: whether new volumes may have Redis's files; by default in one run of five. */
   readonly redisFiles?: boolean;
   /** If true, clients write documents and search them: on one cluster, or beside the clients of shards or a standby. */

@@ -14,12 +14,14 @@ import { SimNetwork } from '../network.ts';
 import { Scheduler } from '../scheduler.ts';
 import type { RunOptions, RunResult } from '../simulator.ts';
 import { Trace, Violation } from '../trace.ts';
+import { Inits } from './inits.ts';
 import { Ledger } from './ledger.ts';
 import { Orders } from './orders.ts';
 import { Pod } from './pod.ts';
 import { RedisFiles } from './redis-files.ts';
 import { Returns } from './returns.ts';
 import { ARCHIVE_MS, SimStore } from './store.ts';
+import { Strangers } from './strangers.ts';
 import { Trial } from './trial.ts';
 
 const PODS = 5;
@@ -58,6 +60,8 @@ export class FoundingSimulator {
   #wanted: number;
   readonly #options: RunOptions;
   readonly #prng: Prng;
+  readonly #inits: Inits;
+  readonly #strangers: Strangers;
   readonly #events = new Trace();
   readonly #networks = new Map<string, { readonly network: SimNetwork; readonly ids: number[] }>();
   readonly #isolated = new Set<Pod>();
@@ -80,6 +84,8 @@ export class FoundingSimulator {
     this.store = hasStore ? new SimStore(this.scheduler, new Prng(seed, 2), new Prng(seed, 6).chance(0.2)) : undefined;
     this.orders = new Orders(this, new Prng(seed, 4));
     this.trial = new Trial(this, new Prng(seed, 7));
+    this.#inits = new Inits(this, new Prng(seed, 10));
+    this.#strangers = new Strangers(this, new Prng(seed, 11));
     this.redisFiles = new RedisFiles(this.scheduler, new Prng(seed, 8), options.redisFiles);
     this.ledger = new Ledger(this.store, (founding) => this.orders.served(founding));
     this.mayRestore = prng.chance(0.6) && !this.#losesAllEarly;
@@ -105,6 +111,12 @@ export class FoundingSimulator {
     return this.#options.faults?.includes('crash-all') === true;
   }
 
+  /** True if `holdfast init` makes the directories. Options that concern `holdfast start` turn that off. */
+  get #usesInit(): boolean {
+    const { seed, init, orders, redisFiles, faults } = this.#options;
+    return init ?? ((orders ?? redisFiles ?? faults) === undefined && new Prng(seed, 9).chance(0.1));
+  }
+
   get present(): readonly Pod[] {
     return this.pods.slice(0, this.#replicas);
   }
@@ -117,10 +129,8 @@ export class FoundingSimulator {
   run(): RunResult {
     let failure: Error | undefined;
     try {
-      this.#begin();
-      this.runFor(this.#options.chaosMs ?? 5000 + this.#prng.unit() * 25_000);
-      this.#heal();
-      if (this.#orderChance > 0 && this.trial.run()) this.#recoverOnce();
+      if (this.#usesInit) this.#inits.run();
+      else this.#runStarts();
     } catch (thrown) {
       failure = thrown instanceof Error ? thrown : new Error(String(thrown));
     }
@@ -136,12 +146,22 @@ export class FoundingSimulator {
         ...this.orders.counts,
         ...this.trial.counts,
         ...this.redisFiles.counts,
+        ...this.#inits.counts,
+        ...this.#strangers.counts,
         ...this.counts,
       },
       faults: this.#faults,
       failure,
       tail: this.#events.tail(),
     };
+  }
+
+  #runStarts(): void {
+    this.#begin();
+    this.runFor(this.#options.chaosMs ?? 5000 + this.#prng.unit() * 25_000);
+    this.#heal();
+    if (this.#orderChance > 0 && this.trial.run()) this.#recoverOnce();
+    this.#strangers.run();
   }
 
   // --- For the pods
@@ -280,6 +300,9 @@ export class FoundingSimulator {
       digest: `${source.id}@${source.lastIndex}`,
     };
     const restored = restores && backup !== undefined ? { clusterId: `restored-${this.#faults}`, backup } : undefined;
+    // The operator forgets replaces-cluster after every second restore.
+    if (restored !== undefined && this.#faults % 2 === 0)
+      this.orders.replaced = [...this.orders.replaced, restored.backup.clusterId];
     for (const pod of this.pods) {
       this.#wipe(pod);
       pod.restored = this.present.includes(pod) ? restored : undefined;
@@ -388,12 +411,16 @@ export class FoundingSimulator {
     }
   }
 
-  #heal(): void {
+  endFaults(): void {
     this.trace('--- healing');
     this.#isFaulty = false;
     this.#isolated.clear();
     this.#partition();
     if (this.store !== undefined) this.store.outageUntilMs = 0;
+  }
+
+  #heal(): void {
+    this.endFaults();
     for (let waitedMs = 0, steps = 0; !this.#isWhole(); waitedMs += 100) {
       this.runFor(100);
       if (waitedMs % 10_000 === 4900) this.#wipeStrangers();

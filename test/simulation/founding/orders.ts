@@ -1,6 +1,7 @@
 // Plays the operator of a disaster: orders that a cluster is replaced from a moment or from a survivor, and takes the
 // order back at any moment, or leaves it set for ever. Checks the orders' own rules:
 //   unordered   a cluster is replaced only if every founder has answered under that very order
+//   unentitled  it is replaced only if a founder has had its directory, or its id in replaces-cluster
 //   order twice an order begins at most one cluster that serves, if there is a store
 //   given up    a node sets a directory aside for another cluster only if its own was named by an order
 //   wrong past  a moment that the named cluster's archive covers is restored from that archive
@@ -12,7 +13,7 @@ import type { Prng } from '../../../src/base/prng.ts';
 import type { RecoveryOrder } from '../../../src/base/recovery-order.ts';
 import { Violation } from '../trace.ts';
 import type { FoundingSimulator } from './founding-simulator.ts';
-import type { Pod } from './pod.ts';
+import type { Pod, Process } from './pod.ts';
 import { logTimeOf } from './store.ts';
 
 /** Names an archived entry by its index, or every second one by its time. */
@@ -22,6 +23,8 @@ const momentOf = (cluster: StoredCluster, index: number): Moment =>
 export class Orders {
   /** Setting of the processes that start from now on. */
   current: RecoveryOrder | undefined;
+  /** Setting replaces-cluster of those processes. */
+  replaced: readonly string[] = [];
   readonly counts = {
     orders: 0,
     'orders called off': 0,
@@ -34,6 +37,8 @@ export class Orders {
   readonly #prng: Prng;
   /** Incarnations with the ids that their orders have named, as "incarnation id". */
   readonly #consents = new Set<string>();
+  /** Incarnations with the ids that they were entitled to replace, in the same form. */
+  readonly #rights = new Set<string>();
   readonly #named = new Set<string>();
   /** Successor that has served, by the id of the cluster that it has replaced. */
   readonly #successors = new Map<string, string>();
@@ -62,6 +67,7 @@ export class Orders {
         ? { clusterId, survivor: undefined, moment: momentOf(stored, 1 + prng.below(stored.lastIndex)) }
         : { clusterId, survivor: pod.address.name, moment: undefined };
     this.current = { ...order, ignoresCheckpoints: false, text: JSON.stringify(order) };
+    this.replaced = this.counts.orders % 2 === 0 ? [] : [clusterId];
     sim.trace(`--- ${this.current.text}`);
     this.counts.orders++;
     this.#named.add(clusterId);
@@ -86,7 +92,8 @@ export class Orders {
   }
 
   /** Called when a pod begins to answer as empty. */
-  waits(incarnation: string, order: RecoveryOrder | undefined, formerId: string | undefined): void {
+  waits(incarnation: string, { order, replaced }: Process, formerId: string | undefined): void {
+    for (const id of [...replaced, formerId]) this.#rights.add(`${incarnation} ${id}`);
     this.#consents.add(`${incarnation} ${order?.clusterId}`);
     if (formerId === undefined) return;
     if (!this.#named.has(formerId)) throw new Violation('given up', `no order has named ${formerId}`);
@@ -110,6 +117,8 @@ export class Orders {
     const lacking = founders.find(({ incarnation }) => !this.#consents.has(`${incarnation} ${replaces}`));
     if (replaces !== undefined && lacking !== undefined)
       throw new Violation('unordered', `${replaces} is replaced, although ${lacking.name} never had that order`);
+    if (replaces !== undefined && !founders.some(({ incarnation }) => this.#rights.has(`${incarnation} ${replaces}`)))
+      throw new Violation('unentitled', `${replaces} is replaced by founders that have no directory of it`);
   }
 
   /** Called with each write that a cluster acknowledges. */
@@ -137,6 +146,7 @@ export class Orders {
       );
     return (
       !isUsed &&
+      (this.replaced.includes(clusterId) || present.some(({ directory }) => directory !== undefined)) &&
       present.every(({ directory, restored, wasRemoved }) =>
         directory === undefined ? restored === undefined && !wasRemoved : directory.clusterId === clusterId,
       ) &&

@@ -47,6 +47,7 @@ export interface Process {
   readonly peers: readonly NodeAddress[];
   readonly mayRestore: boolean;
   readonly order: RecoveryOrder | undefined;
+  readonly replaced: readonly string[];
   answer?: (inquiry: Inquiry) => InquiryAnswer | undefined;
   consensus?: Consensus;
   transport?: SimTransport;
@@ -139,6 +140,7 @@ export class Pod {
       peers: sim.present.map(({ address }) => address),
       mayRestore: sim.mayRestore,
       order: sim.orders.current,
+      replaced: sim.orders.replaced,
     });
     this.#note('starts');
     if (this.directory?.isReplaced === true && this.directory.clusterId !== process.order?.clusterId) this.#setAside();
@@ -212,6 +214,19 @@ export class Pod {
     return incarnationFrom(hex, this.hasData);
   }
 
+  #make(member: NewMember): Directory {
+    const { id } = member.members.find(({ name }) => name === this.address.name)!;
+    const disk = new SimDisk({ meanMs: 1, slowChance: 0.02, slowMs: 100 }, {});
+    this.#note(`${member.way} ${member.clusterId} as ${id}`);
+    return (this.directory = { ...member, id, disk, rejoining: member.way === 'rejoins' });
+  }
+
+  /** Makes the directory as `holdfast init` does, without asking anybody. */
+  init(member: NewMember): void {
+    this.incarnation = this.#newIncarnation();
+    this.#make(member);
+  }
+
   #wait(process: Process, successor?: string): void {
     const sim = this.#sim;
     const former = this.directory;
@@ -220,7 +235,7 @@ export class Pod {
         ? (this.incarnation ??= this.#newIncarnation())
         : (this.successor ??= this.#newIncarnation());
     sim.redisFiles.mounted(incarnation);
-    sim.orders.waits(incarnation, process.order, former?.clusterId);
+    sim.orders.waits(incarnation, process, former?.clusterId);
     const starter = new Starter({
       self: this.address,
       peers: process.peers,
@@ -229,6 +244,7 @@ export class Pod {
       clusterId: '',
       mayRestore: process.mayRestore,
       order: process.order,
+      replaced: process.replaced,
       former: former && {
         clusterId: former.clusterId,
         successor,
@@ -256,11 +272,7 @@ export class Pod {
           this.#setAside();
           this.incarnation = incarnation;
         }
-        const { id } = member.members.find(({ name }) => name === this.address.name)!;
-        const disk = new SimDisk({ meanMs: 1, slowChance: 0.02, slowMs: 100 }, {});
-        disk.onReplacement = (node) => sim.returns.replacementStored(this, node);
-        this.directory = { ...member, id, disk, rejoining: member.way === 'rejoins' };
-        this.#note(`${member.way} ${member.clusterId} as ${id}`);
+        this.#make(member).disk.onReplacement = (node) => sim.returns.replacementStored(this, node);
         delete process.answer;
         process.thread.post(this.#prng.unit() * 100, () => this.#serve(process));
         sim.created(this, member);

@@ -76,6 +76,38 @@ export const FOUNDING_BUGS: readonly SeededBug[] = [
     ),
     options: { founding: true, redisFiles: true },
   },
+  {
+    ...bug(
+      'a majority of the directories that init has made begins a cluster',
+      LOSS,
+      'consensus/first-meeting.ts',
+      'this.#isOver = knowsFounders;',
+      'this.#isOver = true;',
+    ),
+    options: { founding: true, init: true },
+    isQuick: true,
+  },
+  bug(
+    'a trial of restore-to-moment replaces an idle cluster',
+    ['unentitled'],
+    'founding/starter.ts',
+    '!mayReplace(founders, clusterId)',
+    'false',
+  ),
+  bug(
+    'a trial of holdfast restore becomes the successor',
+    ['unentitled'],
+    'founding/starter.ts',
+    'mayReplace(replies, backup.clusterId)',
+    'true',
+  ),
+  bug(
+    'a cluster without a name restores any backup',
+    ['unentitled'],
+    'founding/starter.ts',
+    '!mayReplace(founders, last.id)',
+    'false',
+  ),
   ...[
     bug(
       'an order that stays set acts again',
