@@ -571,7 +571,11 @@ export class FoundingSimulator {
       !isOverwritten &&
       this.store?.hasLaterThan(clusterId) !== true &&
       this.present.some(
-        ({ emptyIncarnation }) => emptyIncarnation !== undefined && founders[id - 1]?.incarnation === emptyIncarnation,
+        ({ emptyIncarnation, directory, restored }) =>
+          emptyIncarnation !== undefined &&
+          founders[id - 1]?.incarnation === emptyIncarnation &&
+          // A node with the restore of another cluster waits for an operator.
+          (directory !== undefined || (restored?.clusterId ?? clusterId) === clusterId),
       );
     return configuration.voters.length > 0 && quorumHas(quorumOf(configuration), (id) => votes(id) || mayFinish(id));
   }
