@@ -1,4 +1,4 @@
-// [replaces-by-right] Neither a trial nor another cluster takes a cluster's place, or its backup, unless an operator says so.
+// Neither a trial nor another cluster takes a cluster's place, or its backup, unless an operator says so.
 import { describe, expect, test } from 'vitest';
 import type { StoredCluster } from '../../../src/base/cluster-record.ts';
 import { descentOf } from '../../../src/log/founding/descent.ts';
@@ -8,7 +8,7 @@ import { EmptyNode, made, outcomeOf, type Script } from './empty-node.ts';
 const OLD = archived('old', 10, 20, { founders: 'abc' });
 const ORDER = orderFor('old');
 
-describe('restore-to-moment', () => {
+describe('[replaces-by-right] restore-to-moment', () => {
   const script = { order: ORDER, stored: [OLD], replaced: [] };
 
   test.each<Script>([{}, { replaced: ['other'] }, { mayRestore: true }])(
@@ -29,7 +29,7 @@ describe('restore-to-moment', () => {
   });
 });
 
-describe('holdfast restore', () => {
+describe('[replaces-by-right] holdfast restore', () => {
   const restored = { clusterId: 'new', backup: backupOf('old') };
 
   /** Returns the store after the restored cluster has made a backup, while the old one was idle. */
@@ -60,7 +60,7 @@ describe('holdfast restore', () => {
   });
 });
 
-describe('restore-if-empty', () => {
+describe('[replaces-by-right] restore-if-empty', () => {
   function named(name: string, backup: StoredCluster, more?: Script): EmptyNode {
     const label = { ...LABEL, name };
     const answers = { n2: emptyAnswer('n2', { label }), n3: emptyAnswer('n3', { label }) };
