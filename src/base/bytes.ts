@@ -13,6 +13,13 @@ export function copyBytes(bytes: Uint8Array, start = 0, end = bytes.length): Uin
   return copy;
 }
 
+/** Returns a copy for a short life. A small one is several times cheaper, but keeps a buffer of Node's pool alive. */
+export function pooledCopy(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const copy = Buffer.allocUnsafe(end - start);
+  copy.set(bytes.subarray(start, end));
+  return copy;
+}
+
 /** Compares like memcmp, then by length. */
 export function compareBytes(
   a: Uint8Array,

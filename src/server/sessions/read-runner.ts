@@ -1,7 +1,7 @@
 // Runs the reads of one connection that stand outside a transaction: at once if their level and the order of replies
 // allow it, and otherwise through WaitingReads.
 import { assert } from '../../base/assert.ts';
-import { copyBytes } from '../../base/bytes.ts';
+import { pooledCopy } from '../../base/bytes.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { Args } from '../../resp/args.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -13,8 +13,9 @@ import { NOT_ADMITTED, type Ticket, type WaitingReads } from './waiting-reads.ts
 
 type Host = Pick<ServerHost, 'local' | 'tracking'>;
 
-/** Size of the longest read whose bytes and arguments a connection keeps until its next one. */
-const KEPT_BYTES_MAX = 1024;
+/** Arguments of waiting reads that a connection keeps room for. */
+const ARGUMENTS_KEPT = 128;
+const NO_BYTES = new Uint8Array(0);
 
 export class ReadRunner {
   readonly #session: SessionView;
@@ -40,9 +41,9 @@ export class ReadRunner {
     if (caches || mayBlock) this.#transactions.waitForAll();
     const timeMs = session.order.idle ? reads.admit(session.readConsistency) : NOT_ADMITTED;
     if (timeMs === NOT_ADMITTED)
-      this.#runLater(spec, copyBytes(args.bytes, start, end), silent, reads.take(session.readConsistency));
+      this.#runLater(spec, pooledCopy(args.bytes, start, end), silent, reads.take(session.readConsistency));
     else if (this.#server.local.runRead(session, spec, args, session.writerFor(silent), timeMs, session.db))
-      this.#runLater(spec, copyBytes(args.bytes, start, end), silent, timeMs);
+      this.#runLater(spec, pooledCopy(args.bytes, start, end), silent, timeMs);
     else reads.ranAtOnce();
     if (mayBlock) session.outdateTickets();
   }
@@ -57,8 +58,10 @@ export class ReadRunner {
     this.#reads.run(waiting, silent, (reply, timeMs) => {
       const args = this.#args ?? new Args();
       assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
-      this.#args = bytes.length <= KEPT_BYTES_MAX ? args : undefined;
-      return this.#server.local.runRead(session, spec, args, reply, timeMs, db);
+      this.#args = args.count <= ARGUMENTS_KEPT ? args : undefined;
+      const metExpired = this.#server.local.runRead(session, spec, args, reply, timeMs, db);
+      args.reset(NO_BYTES);
+      return metExpired;
     });
   }
 }

@@ -372,7 +372,10 @@ export class ReplyOrder {
 
   #remove(pending: PendingReply): void {
     const at = this.#pending.indexOf(pending);
-    if (at >= 0) this.#pending.splice(at, 1);
+    // Unlike splice, shift neither moves the rest nor makes an array.
+    if (at === 0) this.#pending.shift();
+    else if (at > 0) this.#pending.splice(at, 1);
+    if (this.#pushesBehind.length === 0) return;
     for (const push of this.#pushesBehind.splice(0)) this.#pushes.push(push);
   }
 }
