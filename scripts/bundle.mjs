@@ -14,6 +14,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const ENTRIES = {
   'cli/main': 'cli/main',
   'cli/sick-disk': 'cli/chaos/sick-disk',
+  'cli/stopped-clocks': 'cli/stopped-clocks',
   'node/consensus-thread': 'node/consensus-thread',
   'node/snapshot-sums-thread': 'node/snapshot-sums-thread',
   'node/restore-thread': 'node/restore-thread',

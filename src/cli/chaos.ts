@@ -159,6 +159,8 @@ function sharedDirsOf(directives: readonly string[], hasBallast: boolean): Share
 
 interface Layout {
   readonly hasLinks: boolean;
+  /** True if the nodes read under the lease, which assumes that no clock stops. */
+  readonly usesLease: boolean;
   /** Undefined if no node can be made sick. */
   readonly sickDirs: SharedDirs | undefined;
 }
@@ -174,12 +176,12 @@ function lackOf(name: AnyFaultName, { hasLinks, sickDirs }: Layout): string | un
   return dir === 'tier' ? '--tier-dir and --ballast' : '--object-store with a folder, and --snapshotter yes';
 }
 
-/** The default, and the name `sick`, leave out the faults that the run cannot have. */
+/** The default, and the name `sick`, leave out the faults that the run cannot have, or need not withstand. */
 function faultsOf(named: string | undefined, layout: Layout): readonly AnyFaultName[] {
   if (named === 'none') return [];
   const isPossible = (name: AnyFaultName): boolean => lackOf(name, layout) === undefined;
   const all = [...FAULT_NAMES, ...SICK_FAULT_NAMES, ...LINK_FAULT_NAMES];
-  if (named === undefined) return all.filter(isPossible);
+  if (named === undefined) return all.filter((name) => isPossible(name) && !(name === 'suspend' && layout.usesLease));
   return listOf('faults', named, [...all, 'sick']).flatMap((name) => {
     const lack = lackOf(name === 'sick' ? 'cut-off' : name, layout);
     if (lack !== undefined) throw wrong(`the fault ${name} needs ${lack}`);
@@ -244,10 +246,14 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
   const workloads = workloadsOf(named, target !== undefined, shape);
   const canSicken = process.platform === 'linux' && nodeCount >= 3 && shards === 0 && !hasStandby;
   const sickDirs = canSicken ? sharedDirsOf(args, ballastBytes > 0) : undefined;
+  const usesLease = takeOption([...args], 'read-consistency')?.toLowerCase() === 'lease';
   const options: RunOptions = {
     seed,
     durationMs,
-    faults: target !== undefined ? target.faults : faultsOf(faults, { hasLinks: linkHost !== undefined, sickDirs }),
+    faults:
+      target !== undefined
+        ? target.faults
+        : faultsOf(faults, { hasLinks: linkHost !== undefined, usesLease, sickDirs }),
     workloads,
     ballastBytes,
   };

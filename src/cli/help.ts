@@ -397,9 +397,9 @@ guarantee was violated. Writes report.html and run.sqlite.
                         shard has one, and no slots move
   --standby-nodes N     another number of nodes for the clusters that begin as the standby
   --seed N              selects the faults and commands (a random seed, which is printed)
-  --faults LIST         any of kill, kill-leader, kill-all, pause, restart, transfer, isolate, one-way, ring, slow, lossy,
-                        replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby or --shards also
-                        link-cut, link-slow, link-narrow, link-lossy; with one cluster of three nodes or more on Linux also
+  --faults LIST         any of kill, kill-leader, kill-all, pause, suspend, restart, transfer, isolate, one-way, ring, slow,
+                        lossy, replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby or --shards
+                        also link-cut, link-slow, link-narrow, link-lossy; with one cluster of three nodes or more on Linux also
                         log-lags, log-slow, log-hangs, log-hangs-long, volume-freezes, engine-hangs, tier-slow, tier-hangs,
                         store-slow, store-hangs, store-hangs-all, cut-off, cut-in, cut-out, output-unread, or sick for all of
                         these; none: no faults (all)

@@ -81,7 +81,7 @@ async function start({ volume, hasTier = false }: { volume?: Volume; hasTier?: b
   onTestFinished(() => disks.close());
   // The path in the NODE_OPTIONS of FaultControls is right only when that class runs from a build.
   sick.runtime = ['--import', PRELOAD];
-  sick.env = { ...process.env, ...disks.env, NODE_OPTIONS: '' };
+  sick.env = { ...disks.prepared(process.env), NODE_OPTIONS: '' };
   await cluster.initAndStart();
   return { cluster, sick, disks, network, sentinelPorts: cluster.nodes.map((_, place) => firstSentinel + place) };
 }

@@ -13,11 +13,11 @@ const sources = fs
 const filesWith = (pattern: RegExp): string[] =>
   sources.flatMap(({ file, text }) => (pattern.test(text) ? [file] : [])).sort();
 
-test('every entry point of the build routes its look-ups, except the library and the preload of chaos', () => {
+test('every entry point of the build routes its look-ups, except the library and the preloads of chaos', () => {
   const table = /^const ENTRIES = \{([^}]*)\}/m.exec(read('scripts/bundle.mjs'))?.[1] ?? '';
   const entries = [...table.matchAll(/: '([^']+)'/g)].map(([, source]) => `${source}.ts`);
   expect(entries).toContain('cli/main.ts');
-  const exempt = ['cli/embedded/index.ts', 'cli/chaos/sick-disk.ts'];
+  const exempt = ['cli/embedded/index.ts', 'cli/chaos/sick-disk.ts', 'cli/stopped-clocks.ts'];
   expect(filesWith(/^routeLookups\(\);$/m)).toEqual(entries.filter((file) => !exempt.includes(file)).sort());
 });
 

@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { KiB } from '../../base/limits.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
-import { SICK_DISK_VARIABLE, type SickDiskSetup, type Stall } from './stall.ts';
+import { SICK_DISK_VARIABLE, type SickDiskSetup, type Stall, withPreload } from './stall.ts';
 
 /** The bundle has this module in the folder `cli` or `node`. */
 const PRELOAD = new URL('../cli/sick-disk.js', import.meta.url);
@@ -60,12 +60,9 @@ export class FaultControls {
     this.#timer = setInterval(() => this.#copyOutput(), READ_EVERY_MS);
   }
 
-  /** Variables with which the node must start. */
-  get env(): NodeJS.ProcessEnv {
-    return {
-      NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=${PRELOAD.href}`,
-      [SICK_DISK_VARIABLE]: JSON.stringify(this.#setup),
-    };
+  /** Returns `env` with the variables with which the node must start. */
+  prepared(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+    return { ...withPreload(env, PRELOAD), [SICK_DISK_VARIABLE]: JSON.stringify(this.#setup) };
   }
 
   stall(stall: Stall): void {

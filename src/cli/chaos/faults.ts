@@ -10,6 +10,9 @@ import { leaveLogAhead } from './witness-faults.ts';
 
 /** Longest pause, longer than an election. */
 const HOLD_MS_MAX = 4000;
+const SUSPENDED_MS_MIN = 500;
+/** Time after a suspension until the peers' packets arrive, which TCP sends again ever more rarely. */
+const RESENT_MS = { min: 100, max: 600 };
 /** Length of a network fault: nodes may give up silent connections. */
 export const NETWORK_MS = { min: 500, max: 8000 };
 export const DELAY_MS_MAX = 150;
@@ -108,6 +111,16 @@ export const FAULTS = {
     nodes.signal(node, 'SIGSTOP');
     await pause(random.below(HOLD_MS_MAX));
     nodes.signal(node, 'SIGCONT');
+  },
+  async suspend(nodes, random, begins) {
+    const node = await victim(nodes, random);
+    begins([node]);
+    await nodes.suspend(node, () => {
+      roads(nodes, node, 'in', { isCut: true });
+      return pause(random.between(SUSPENDED_MS_MIN, HOLD_MS_MAX));
+    });
+    await pause(random.between(RESENT_MS.min, RESENT_MS.max));
+    nodes.network.heal();
   },
   async restart(nodes, random, begins) {
     const node = await victim(nodes, random);

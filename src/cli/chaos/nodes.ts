@@ -8,6 +8,7 @@ import { planNodes, startNode, type ClusterPlan, type NodePlan, type RunningNode
 import type { Member } from './client.ts';
 import { FaultControls, type SharedDirs } from './fault-controls.ts';
 import { HOST, Network } from './network.ts';
+import { Suspensions } from './suspension.ts';
 
 const LEADER_MS_MAX = 500;
 const ANSWER_MS_MAX = 5000;
@@ -48,11 +49,13 @@ export class ChaosNodes implements Cluster {
   /** Controls by node; empty unless the nodes were started to be made sick. */
   readonly controls: FaultControls[] = [];
   readonly #dir: string;
+  readonly #suspensions: Suspensions;
   readonly #plans: NodePlan[];
   readonly #running: RunningNode[] = [];
 
   private constructor(dir: string, plans: NodePlan[], addresses: readonly string[], network: Network) {
     this.#dir = dir;
+    this.#suspensions = new Suspensions(path.join(dir, 'clocks'));
     this.addresses = addresses;
     this.#announcedPorts = addresses.map((address) => Number(address.slice(address.indexOf('/') + 1)));
     this.network = network;
@@ -108,11 +111,11 @@ export class ChaosNodes implements Cluster {
   start(node: number, { directives = [], env = {} }: Changed = {}): void {
     const plan = must(this.#plans[node]);
     const controls = this.controls[node];
+    const inherited = this.#suspensions.prepared(process.env);
     const log = fs.openSync(controls?.outputPath ?? this.#logFileOf(node), 'a', 0o600);
     try {
       this.#running[node] = startNode({ ...plan, args: [...plan.args, ...directives] }, log, {
-        ...process.env,
-        ...controls?.env,
+        ...(controls?.prepared(inherited) ?? inherited),
         ...env,
       });
     } finally {
@@ -154,6 +157,11 @@ export class ChaosNodes implements Cluster {
     must(this.#running[node]).process.kill(signal);
   }
 
+  /** Stops the node's process and its monotonic clock until `meanwhile` has ended. */
+  suspend(node: number, meanwhile: () => Promise<unknown>): Promise<void> {
+    return this.#suspensions.suspend(must(this.#running[node]).process, meanwhile);
+  }
+
   async stop(node: number, signal: NodeJS.Signals): Promise<void> {
     this.signal(node, signal);
     await this.ended(node);
@@ -193,6 +201,7 @@ export class ChaosNodes implements Cluster {
     for (const { process: child } of this.#running) child.kill('SIGKILL');
     await Promise.all(this.#running.map(({ ended }) => ended));
     for (const controls of this.controls.splice(0)) controls.close();
+    this.#suspensions.close();
     this.network.close();
   }
 }

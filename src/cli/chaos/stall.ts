@@ -1,4 +1,13 @@
-// Terms that the chaos process (fault-controls.ts) shares with the failpoints in a node (sick-disk.ts).
+// Terms that the chaos process (fault-controls.ts, suspension.ts) shares with the modules that it preloads into a node
+// (sick-disk.ts, src/cli/stopped-clocks.ts).
+
+/** Returns `env` with an option that has every thread import `module` first. */
+export function withPreload(env: NodeJS.ProcessEnv, module: URL): NodeJS.ProcessEnv {
+  return { ...env, NODE_OPTIONS: `${env['NODE_OPTIONS'] ?? ''} --import=${module.href}` };
+}
+
+/** Environment variable with the folder that says for how long each process was suspended. */
+export const CLOCKS_VARIABLE = 'CHAOS_CLOCKS';
 
 /** Environment variable with a node's `SickDiskSetup` as JSON. */
 export const SICK_DISK_VARIABLE = 'CHAOS_SICK_DISK';
