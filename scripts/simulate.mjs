@@ -2,7 +2,7 @@
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
 //                       [--shards] [--standby] [--founding] [--documents] [--tier] [--odd-member | --sick] [--order]
-//                       [--pops] [--pauses] [--priorities] [--options JSON] [--trace] [--commit-check]
+//                       [--pops] [--pauses] [--priorities] [--clocks MODE] [--options JSON] [--trace] [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -18,6 +18,8 @@
 // --odd-member makes one member of a single cluster apply a write differently.
 // --sick makes one node of a single cluster sick, and checks the service meanwhile.
 // --priorities gives the members of a single cluster priorities, and checks each return of the leadership.
+// --clocks gives the members of a single cluster different timeouts, and suspends them. `default`: with the default
+//   reads, and clocks stop. `lease`: clocks run. `stopped-lease`: clocks stop, and the seeds must find a stale read.
 // --order adds long pipelines on followers, and checks of the rules of order, to every run of a single cluster.
 // --pops adds workers of job queues, some of which `reliable-pops` covers, to a single cluster.
 // --pauses adds an operator who pauses the writes of all members to a single cluster.
@@ -50,6 +52,7 @@ const { values, positionals } = parseArgs({
     'odd-member': { type: 'boolean', default: false },
     sick: { type: 'boolean', default: false },
     priorities: { type: 'boolean', default: false },
+    clocks: { type: 'string' },
     order: { type: 'boolean', default: false },
     pops: { type: 'boolean', default: false },
     pauses: { type: 'boolean', default: false },
@@ -91,6 +94,7 @@ if (values.tier) options.tier = true;
 if (values['odd-member']) options.oddMember = true;
 if (values.sick) options.sick = true;
 if (values.priorities) options.priorities ??= true;
+if (values.clocks !== undefined) options.clocks = values.clocks;
 if (values.order) options.order = true;
 if (values.pauses) options.pauses ??= true;
 if (
@@ -127,6 +131,10 @@ if (options.founding ? options.shards || options.standby : options.shards && opt
   console.error('--founding goes with neither --shards nor --standby, and --documents with only one of them');
   process.exit(2);
 }
+if (options.clocks && ['shards', 'standby', 'founding', 'documents', 'sick'].some((name) => options[name])) {
+  console.error('--clocks goes with none of --shards, --standby, --founding, --documents and --sick');
+  process.exit(2);
+}
 if (values.nodes !== undefined) {
   options.nodes = whole('nodes', values.nodes);
   if (options.nodes !== 3 && options.nodes !== 5) {
@@ -145,6 +153,10 @@ process.setSourceMapsEnabled(true);
 const keptFile = new URL('../test/simulation/regressions.json', import.meta.url);
 const kept = JSON.parse(fs.readFileSync(keptFile, 'utf8'));
 const simulation = await loadSimulation();
+if (options.clocks && !simulation.CLOCKS_MODES.includes(options.clocks)) {
+  console.error(`--clocks is one of ${simulation.CLOCKS_MODES.join(', ')}`);
+  process.exit(2);
+}
 const freshSeed = () => Math.floor(Math.random() * 2 ** 40);
 const started = Date.now();
 let failed = false;
@@ -190,6 +202,10 @@ function runSeeds() {
     const untilMs = started + whole('seconds', values.seconds) * 1000;
     console.log(`commit ${commit}, seeds from ${first}`);
     for (let seed = first; Date.now() < untilMs && !failed; seed++) run(seed, options);
+  }
+  if (options.clocks === 'stopped-lease' && !(simulation.STALE_RUNS in totals.counts)) {
+    failed = true;
+    console.log('no seed has found a stale read, though clocks stopped under the lease');
   }
   return describeTotals(totals);
 }

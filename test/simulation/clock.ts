@@ -17,6 +17,10 @@ export class NodeTime {
   readonly rate: number;
   readonly #originMs: number;
   #wallSkewMs: number;
+  /** Simulated time that the monotonic clock has missed in suspensions before the latest. */
+  #missedMs = 0;
+  /** Latest suspension, in simulated time. */
+  #stopped = { fromMs: 0, untilMs: 0 };
 
   constructor(scheduler: Scheduler, rate: number, originMs: number, wallSkewMs: number) {
     this.#scheduler = scheduler;
@@ -30,7 +34,18 @@ export class NodeTime {
   }
 
   monotonicMs(): number {
-    return this.#originMs + this.#scheduler.nowMs * this.rate;
+    return this.#originMs + (this.#scheduler.nowMs - this.#allMissedMs) * this.rate;
+  }
+
+  get #allMissedMs(): number {
+    return this.#missedMs + Math.min(this.#scheduler.nowMs, this.#stopped.untilMs) - this.#stopped.fromMs;
+  }
+
+  /** Stops the monotonic clock for `durationMs` from now on. With 0, it ends a suspension. */
+  stop(durationMs: number): void {
+    const { nowMs } = this.#scheduler;
+    this.#missedMs = this.#allMissedMs;
+    this.#stopped = { fromMs: nowMs, untilMs: nowMs + durationMs };
   }
 
   jumpWall(byMs: number): void {
@@ -126,7 +141,15 @@ export class SimThread {
       monotonicMs: () => this.#time.monotonicMs(),
       after: (delayMs, callback) => {
         const late = this.#prng.chance(0.2) ? this.#prng.unit() * 2 : 0;
-        return this.post(this.#time.simulatedMs(delayMs) + late, callback);
+        const dueMs = this.#time.monotonicMs() + delayMs;
+        const fire = (): void => {
+          // The clock may have stopped meanwhile.
+          const leftMs = dueMs - this.#time.monotonicMs();
+          if (leftMs > 0) timer = this.post(this.#time.simulatedMs(leftMs), fire);
+          else callback();
+        };
+        let timer = this.post(this.#time.simulatedMs(delayMs) + late, fire);
+        return { cancel: () => timer.cancel() };
       },
       endOfTurn: (callback) => {
         this.post(this.#prng.chance(0.5) ? 0 : this.#prng.unit() * 0.3, callback);

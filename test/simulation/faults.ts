@@ -34,9 +34,9 @@ export const FAULT_KINDS = [
 ] as const;
 /**
  * 'old-copy' is used only on request, and without faults that move leadership: no cluster tolerates it until it is
- * detected.
+ * detected. 'suspend' and 'hasty-restart' come with the runs of member-clocks.ts.
  */
-export type FaultKind = (typeof FAULT_KINDS)[number] | 'old-copy';
+export type FaultKind = (typeof FAULT_KINDS)[number] | 'old-copy' | 'suspend' | 'hasty-restart';
 
 /** Relative frequency of each kind. */
 const WEIGHTS: Record<FaultKind, number> = {
@@ -64,6 +64,8 @@ const WEIGHTS: Record<FaultKind, number> = {
   transfer: 4,
   replace: 2,
   'old-copy': 1,
+  suspend: 16,
+  'hasty-restart': 8,
 };
 
 const POINT_CHANCE = 0.1;
@@ -75,6 +77,9 @@ const SLOW_START_CHANCE = 0.2;
 const SLOW_START_MS_MAX = 6000;
 /** By then a node has noticed that its log is an old copy, or has been sent what it lacks. */
 const NOTICED_MS = 2000;
+/** Longest times after a suspension until the peers' messages arrive, and until the wall clock is right again. */
+const RESENT_MS_MAX = 300;
+const NTP_MS_MAX = 2000;
 
 export class Faults {
   readonly #sim: Simulator;
@@ -274,16 +279,15 @@ export class Faults {
         network.disturb(node.id, other.id, { ...trouble, untilMs: scheduler.nowMs + lastsMs });
         return;
       }
-      case 'isolate-leader': {
-        const leader = this.#leader() ?? node;
-        this.#cut(
-          nodes
-            .filter((each) => each !== leader)
-            .flatMap((each) => [[each.id, leader.id] as const, [leader.id, each.id] as const]),
-          lastsMs,
-        );
+      case 'isolate-leader':
+        this.#isolate(this.#leader() ?? node, lastsMs);
         return;
-      }
+      case 'suspend':
+        this.#suspend(prng.chance(0.7) ? (this.#leader() ?? node) : node);
+        return;
+      case 'hasty-restart':
+        this.#restartFollowers(this.#leader() ?? node, lastsMs);
+        return;
       case 'disconnect':
         network.disconnect(node.id, prng.pick(nodes.filter((each) => each !== node)).id);
         return;
@@ -351,6 +355,42 @@ export class Faults {
         this.#restartLater(node);
         this.#returnLater(node, new Prng(this.#sim.seed, 20_000 + this.struck));
         return;
+    }
+  }
+
+  #isolate(node: SimNode, lastsMs: number): void {
+    const others = this.#sim.nodes.filter((each) => each !== node);
+    this.#cut(
+      others.flatMap((each) => [[each.id, node.id] as const, [node.id, each.id] as const]),
+      lastsMs,
+    );
+  }
+
+  /** Suspends a machine. Its clients reach it as soon as it wakes, and its peers a little later. */
+  #suspend({ id, life, time }: SimNode): void {
+    if (life === undefined) return;
+    const { clocks, network, scheduler } = this.#sim;
+    const prng = this.#prng;
+    const lastsMs = clocks.electionMsMax * (0.2 + 1.8 * prng.unit());
+    life.engineThread.stall(lastsMs);
+    life.consensusThread.stall(lastsMs);
+    network.hold(id, scheduler.nowMs + lastsMs + prng.unit() * RESENT_MS_MAX);
+    if (!clocks.stop) return;
+    this.counts['stopped clocks'] = (this.counts['stopped clocks'] ?? 0) + 1;
+    time.stop(lastsMs);
+    // Some machines lose the time on their wall clock too, until NTP corrects it.
+    if (prng.chance(0.5)) return;
+    scheduler.after(lastsMs - 1e-3, () => time.jumpWall(-lastsMs));
+    scheduler.after(lastsMs + prng.unit() * NTP_MS_MAX, () => time.jumpWall(lastsMs));
+  }
+
+  /** Cuts the leader off, and restarts followers at once, while its lease still rests on their promises. */
+  #restartFollowers(leader: SimNode, lastsMs: number): void {
+    this.#isolate(leader, lastsMs);
+    for (const node of this.#up) {
+      if (node === leader || this.#prng.chance(0.25)) continue;
+      node.crash();
+      this.#sim.scheduler.after(this.#prng.unit() * 20, () => node.start());
     }
   }
 

@@ -2,6 +2,7 @@
 import type { RunOptions, RunResult } from './simulator.ts';
 
 export { hunt } from './hunt.ts';
+export { CLOCKS_MODES, STALE_RUNS } from './member-clocks.ts';
 export { runSeed } from './run-seed.ts';
 export { SEEDED_BUGS } from './seeded-bugs.ts';
 export { shrink } from './shrink.ts';

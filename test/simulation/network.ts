@@ -48,6 +48,7 @@ export class SimNetwork {
   faulty = true;
   readonly #blocked = new Set<string>();
   readonly #disturbed = new Map<string, Disturbance>();
+  readonly #heldUntilMs = new Map<number, number>();
   readonly #lastArrivalMs = new Map<string, number>();
   readonly #onRefused: (by: number, node: number, reason: string) => void;
 
@@ -73,6 +74,20 @@ export class SimNetwork {
 
   disturb(a: number, b: number, disturbance: Disturbance): void {
     for (const link of [`${a}>${b}`, `${b}>${a}`]) this.#disturbed.set(link, disturbance);
+  }
+
+  /** Keeps messages from a node until then, those on their way too, as when TCP must send them again. */
+  hold(to: number, untilMs: number): void {
+    this.#heldUntilMs.set(to, Math.max(untilMs, this.#heldUntilMs.get(to) ?? 0));
+  }
+
+  /** Runs `arrive` at `atMs`, or once messages to this node are no longer held. */
+  #whenFree(to: number, atMs: number, arrive: () => void): void {
+    this.scheduler.at(atMs, () => {
+      const heldUntilMs = this.#heldUntilMs.get(to) ?? 0;
+      if (heldUntilMs > this.scheduler.nowMs) this.#whenFree(to, heldUntilMs, arrive);
+      else arrive();
+    });
   }
 
   #disturbance(from: number, to: number): Disturbance | undefined {
@@ -184,7 +199,7 @@ export class SimNetwork {
     const bodyBytes = body.map((part) => part.slice());
     const { incarnation } = from.identity;
     for (let copy = 0; copy < copies; copy++) {
-      this.scheduler.at(this.#arrivalMs(sender, to, disturbance?.delayMs ?? 0), () => {
+      this.#whenFree(to, this.#arrivalMs(sender, to, disturbance?.delayMs ?? 0), () => {
         const receiver = this.endpoints.get(to);
         if (receiver === undefined || this.isBlocked(sender, to)) {
           stats.lost++;

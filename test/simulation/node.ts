@@ -121,6 +121,8 @@ export class SimNode {
     if (this.life !== undefined || this.#isKeptDown) return;
     if (this.isReplaced) this.replace();
     this.lives++;
+    // A machine that crashed while it was suspended runs again.
+    this.time.stop(0);
     this.sim.note(
       `node ${this.id} starts (life ${this.lives}${this.rejoining ? ', rejoining' : ''}, log from ${this.disk.durable.base.index} to ${this.disk.durable.lastIndex})`,
     );
@@ -258,6 +260,8 @@ export class Life {
     this.number = number;
     const prng = new Prng(sim.seed, 2000 + node.id * 100_000 + number);
     this.boot = prng.uint32();
+    const timing = sim.clocks.timingOf(node.id, number);
+    if (sim.clocks.enabled) sim.trace(`n${node.id} has ${JSON.stringify(timing)}`);
     this.engineThread = new SimThread('engine', scheduler, prng, node.time);
     this.consensusThread = new SimThread('consensus', scheduler, prng, node.time);
     const link = new SimLink(scheduler, prng, this.engineThread, this.consensusThread);
@@ -314,10 +318,10 @@ export class Life {
       clock: this.consensusThread.clock,
       cell: this.cell,
       random: (bound) => prng.below(bound),
-      tickMs: sim.options.tickMs,
-      electionTicks: sim.options.electionTicks,
-      heartbeatTicks: sim.options.heartbeatTicks,
-      leaseDriftMs: sim.options.leaseDriftMs,
+      tickMs: timing.tickMs,
+      electionTicks: timing.electionTicks,
+      heartbeatTicks: timing.heartbeatTicks,
+      leaseDriftMs: timing.leaseDriftMs,
       readConsistency: sim.options.readConsistency,
       rejoin: (reason) => {
         if (!checker.diskLost)
@@ -357,7 +361,7 @@ export class Life {
       NO_FILES,
       this.machine,
     );
-    const electionMs = sim.options.electionTicks * sim.options.tickMs;
+    const electionMs = timing.electionTicks * timing.tickMs;
     this.server = new Server({
       services: SERVICES,
       config,

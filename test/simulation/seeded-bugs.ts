@@ -10,6 +10,8 @@ import { loadParts } from '../../src/engine/machine/parts.ts';
 import { MEMBERSHIP_BUGS } from '../log/raft/membership-bugs.ts';
 import { SEARCH_BUGS } from './documents/seeded-bugs.ts';
 import { FOUNDING_BUGS } from './founding/seeded-bugs.ts';
+import { MEMBER_CLOCK_BUGS } from './member-clock-bugs.ts';
+import { STALE } from './member-clocks.ts';
 import { ORDER_BUGS } from './order/seeded-bugs.ts';
 import { PAUSE_BUGS } from './pauses/seeded-bugs.ts';
 import { POPS_BUGS } from './pops/seeded-bugs.ts';
@@ -59,9 +61,6 @@ const WORKERS_LEAVE: Partial<RunOptions> = {
   fatalRecords: false,
   workload: { clients: 8, thinkMs: 2, readShare: 0.1, variety: 0.9 },
 };
-
-/** Rules that a stale read violates. */
-const STALE = ['linearizability', 'session order', 'WATCH', 'monotonic reads', 'real time'];
 
 /** Turns a letter of the values in an entry's records into another, on one node only. */
 function flipValue(entry: Uint8Array, index: number): Uint8Array {
@@ -626,6 +625,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...SEARCH_BUGS,
   ...SNAPSHOT_DAMAGE_BUGS,
   ...RESTART_BUGS,
+  ...MEMBER_CLOCK_BUGS,
   ...ODD_MEMBER_BUGS,
   ...SUBSCRIBER_BUGS,
   ...WATCH_BUGS,

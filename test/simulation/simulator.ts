@@ -25,6 +25,7 @@ import { FatalRecords } from './fatal-records.ts';
 import type { Crash } from './computer.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
 import { FillingDisks, type Sizes } from './filling-disks.ts';
+import { type ClocksMode, MemberClocks, withClocks } from './member-clocks.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
 import { type Life, SimNode, type NodeBugs } from './node.ts';
@@ -181,6 +182,11 @@ export interface RunOptions extends Sizes {
   readonly logOnly?: WitnessProfile | false;
   /** If set, the members have priorities. With true the seed chooses them. */
   readonly priorities?: true | PriorityProfile;
+  /**
+   * If set, members have different timeouts, and are suspended. If absent, the seed chooses; off in runs with seeded bugs,
+   * a script, named faults or timing, pops, priorities, an odd member or several clusters.
+   */
+  readonly clocks?: ClocksMode | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
   readonly script?: (sim: Simulator) => void;
   /** Numbers of the faults to skip. The other faults are unchanged. */
@@ -236,6 +242,7 @@ const DEFAULT_SETTINGS: Settings = { replicas: 0, replicated: [] };
 export class Simulator {
   readonly seed: number;
   readonly options: Timing;
+  readonly clocks: MemberClocks;
   readonly scheduler: Scheduler;
   readonly part: ClusterPart | undefined;
   readonly network: SimNetwork;
@@ -274,7 +281,7 @@ export class Simulator {
   readonly #onTrace: ((line: string) => void) | undefined;
 
   constructor(given: RunOptions) {
-    const options = withPops(withSickNode(withOddMember(withPauses(given))));
+    const options = withPops(withSickNode(withOddMember(withPauses(withClocks(given)))));
     const { seed, bugs } = options;
     this.seed = seed;
     this.part = options.part;
@@ -296,6 +303,7 @@ export class Simulator {
       readConsistency: prng.chance(0.5) ? 'lease' : 'quorum',
       ...options.timing,
     };
+    this.clocks = new MemberClocks(options, this.options);
     this.settings = options.pauses === undefined ? settingsOf(options) : withClusterScope(settingsOf(options));
     const isPlain = [bugs, options.script, options.part].every((one) => one === undefined);
     this.verdict = options.verdict ?? (isPlain && new Prng(seed, 1082).pick([false, true, true, 'closes'] as const));
@@ -324,7 +332,7 @@ export class Simulator {
       },
     );
     this.checker.persistChecks = bugs?.withoutPersistChecks !== true;
-    this.checker.leaseChecks = bugs?.withoutLeaseChecks !== true;
+    this.checker.leaseChecks = bugs?.withoutLeaseChecks !== true && !this.clocks.breaksLease;
     this.history.judges = bugs?.withoutHistoryChecks !== true;
     this.network = new SimNetwork(
       this.scheduler,
@@ -340,7 +348,12 @@ export class Simulator {
     // A run bounded by counts injects faults more densely, so that little time is spent between them.
     const density = options.until === undefined ? 1 : 4;
     const gapMs = (100 + prng.unit() * 1200) / density;
-    this.faults = new Faults(this, options.faults ?? kinds, options.faultGapMs ?? gapMs, options);
+    this.faults = new Faults(
+      this,
+      options.faults ?? [...kinds, ...this.clocks.faults],
+      options.faultGapMs ?? gapMs,
+      options,
+    );
     this.snapshots = new Snapshots(
       this,
       snapshotPrng,

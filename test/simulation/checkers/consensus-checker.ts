@@ -5,12 +5,13 @@
 //   leader completeness   a new leader has everything committed in earlier terms
 //   state machine safety  each index has the same entry and the same digest after it on every node
 //   commit                never decreases within a life; nothing beyond it is applied
-//   persist before send   no vote, acknowledgement or request for votes is sent before it is on disk
+//   persist before send   no vote, acknowledgement, request for votes or promise for a lease is sent before it is on disk
 //   cell first            the shared cell has a commit index before a message carries it, and has lost a lease before a
 //                         message lets another node lead
 //   promise               a promise about a poison record is synced before it is sent
 //   one vote              a data directory votes for one candidate per term; a node that lost its log for none
 //   forgotten vote        a vote that a node has sent is on its disk whenever it starts
+//   forgotten promise     a promise for a lease is on the node's disk at each start, for as long as it holds
 //   counting              a leader commits entries of earlier terms only along with one of its own
 //   applied once          a life never applies an entry twice
 //   one change            a leader's log has at most one uncommitted membership change
@@ -26,6 +27,7 @@ import { digestText, type Machine } from '../../../src/engine/machine/machine.ts
 import { loadParts } from '../../../src/engine/machine/parts.ts';
 import { decodePeerMessage } from '../../../src/log/consensus/peer-message.ts';
 import { RecordStatus, type PoisonMessage } from '../../../src/log/consensus/poison-records.ts';
+import { storedPromiseMs } from '../../../src/log/consensus/stored-promise.ts';
 import { quorumOf } from '../../../src/log/raft/membership.ts';
 import { quorumHas } from '../../../src/log/raft/quorum.ts';
 import { MessageType, type Message } from '../../../src/log/raft/types.ts';
@@ -52,6 +54,8 @@ function isSameEntry(entry: Uint8Array, other: Uint8Array): boolean {
   return refused.length > 0 && crc32(withRefused(entry, refused), 4) === crc32(other, 4);
 }
 
+const promiseOnDiskMs = ({ disk }: SimNode): number => storedPromiseMs({ meta: (name) => disk.durable.meta.get(name) });
+
 const recordsCrc = (entry: Uint8Array): number => crc32(entry, ENTRY_HEADER_BYTES);
 
 export class ConsensusChecker {
@@ -64,6 +68,8 @@ export class ConsensusChecker {
   readonly #votes = new Map<string, number>();
   /** Incarnation → the last vote that it has sent. */
   readonly #lastVotes = new Map<string, { readonly term: number; readonly candidate: number }>();
+  /** Incarnation → the end of its promises for a lease, on its own clock. */
+  readonly #promisedUntilMs = new Map<string, number>();
   /** Life → its last applied index, and the index of its newest configuration. */
   readonly #applied = new WeakMap<Life, number>();
   readonly #changes = new WeakMap<Life, number>();
@@ -92,7 +98,11 @@ export class ConsensusChecker {
   }
 
   /** Called when a node opens its log. */
-  started({ id, incarnation, disk }: SimNode): void {
+  started(node: SimNode): void {
+    const { id, incarnation, disk, time } = node;
+    const leftMs = (this.#promisedUntilMs.get(incarnation) ?? 0) - time.monotonicMs();
+    if (!this.diskLost && leftMs > promiseOnDiskMs(node))
+      throw new Violation('forgotten promise', `node ${id} owes ${leftMs} ms, and has stored ${promiseOnDiskMs(node)}`);
     const vote = this.#lastVotes.get(incarnation);
     const { hardState } = disk.durable;
     if (
@@ -153,6 +163,8 @@ export class ConsensusChecker {
 
   #elected(life: Life, now: Publication): void {
     const who = `node ${life.node.id} (life ${life.number})`;
+    // No earlier lease outlasts an election, so a new leader owes nothing.
+    this.#promisedUntilMs.delete(life.node.incarnation);
     const other = this.#leaders.get(now.term);
     if (other !== undefined && other !== who)
       throw new Violation('election safety', `${other} and ${who} both lead term ${now.term}`);
@@ -304,6 +316,13 @@ export class ConsensusChecker {
       throw new Violation('cell first', `node ${node.id} hands over, and still has a lease in its cell`);
   }
 
+  #promisedLease(node: SimNode, ms: number): void {
+    if (ms > promiseOnDiskMs(node))
+      throw new Violation('persist before send', `node ${node.id} promises ${ms} ms, and has ${promiseOnDiskMs(node)}`);
+    const untilMs = Math.max(this.#promisedUntilMs.get(node.incarnation) ?? 0, node.time.monotonicMs() + ms);
+    this.#promisedUntilMs.set(node.incarnation, untilMs);
+  }
+
   #promised(node: SimNode, message: PoisonMessage): void {
     if (message.what !== 'status' || message.status !== RecordStatus.waits) return;
     const file = new MarksFile();
@@ -320,7 +339,8 @@ export class ConsensusChecker {
     if (decoded.kind === 'poison') this.#promised(node, decoded.message);
     if (decoded.kind !== 'raft') return;
     this.#cellIsAhead(life, decoded.message);
-    const { type, term, index, reject } = decoded.message;
+    const { type, term, index, reject, timeMs } = decoded.message;
+    if (type === MessageType.heartbeatResponse && this.persistChecks) this.#promisedLease(node, timeMs);
     if (reject) return;
     const promisesVote = type === MessageType.voteResponse || type === MessageType.vote;
     if (!promisesVote && type !== MessageType.appendResponse) return;
