@@ -1,4 +1,5 @@
 // Seeded bugs that only different timeouts or stopped clocks bring out (member-clocks.ts).
+import { STALE } from './member-clocks.ts';
 import type { SeededBug } from './seeded-bugs.ts';
 
 const PROMISE = 'src/log/raft/promise.ts';
@@ -31,7 +32,38 @@ const RESTARTS: SeededBug['options'] = {
   workload: { clients: 1, thinkMs: 200 },
 };
 
+/** Rounds are nearly always under way, and reads are so rare that one may be the first after a suspension. */
+const LATE_ANSWERS: SeededBug['options'] = {
+  ...FEW_KEYS,
+  clocks: 'default',
+  faults: ['suspend'],
+  faultGapMs: 2000,
+  chaosMs: 30_000,
+  network: { meanMs: 12, slowChance: 0, lossChance: 0 },
+  workload: { ...FEW_KEYS.workload, clients: 5, registers: 1, readShare: 0.5, thinkMs: 400 },
+};
+
 export const MEMBER_CLOCK_BUGS: readonly SeededBug[] = [
+  {
+    name: 'the lease is trusted whatever read-consistency says',
+    edits: [{ file: READS, from: "core.config.readConsistency === 'lease' ||", to: 'true ||' }],
+    bugs: { withoutLeaseChecks: true },
+    options: { ...FEW_KEYS, clocks: 'default', faults: ['suspend'] },
+    rules: STALE,
+    isQuick: true,
+  },
+  {
+    name: 'the late answers to a round that left before a suspension confirm a read from after it',
+    edits: [
+      {
+        file: READS,
+        from: '  // Reads that come during a round share the next one.\n',
+        to: '  if (leadership.confirmedRound < leadership.round) leadership.reads.roundStarts(leadership.round);\n',
+      },
+    ],
+    options: LATE_ANSWERS,
+    rules: STALE,
+  },
   {
     name: "a lease lasts for the leader's timeout, whatever the followers promise",
     edits: [{ file: READS, from: 'Math.min(m.timeMs, core.promise.ownMs)', to: 'core.promise.ownMs' }],

@@ -26,11 +26,21 @@ const STRETCHES = [1, 1, 2, 4];
 /** Two clocks drift apart by up to 3 %. */
 const DRIFT_SHARE = 0.04;
 
+function drawnMode(options: RunOptions): ClocksMode | false {
+  const { seed, bugs, script, part, faults, timing, pops, priorities, oddMember, sick } = options;
+  const prng = new Prng(seed, 1281);
+  const isOrdinary = [bugs, script, part, faults, timing, pops, priorities, oddMember, sick].every(
+    (one) => one === undefined,
+  );
+  return isOrdinary && prng.chance(ORDINARY_SHARE) && prng.pick(['default', 'lease'] as const);
+}
+
+/** Returns the options with the mode that the seed chooses, and with the reads of that mode. */
 export function withClocks(options: RunOptions): RunOptions {
-  const { clocks } = options;
-  if (clocks === undefined || clocks === false) return options;
+  const clocks = options.clocks ?? drawnMode(options);
+  if (clocks === false) return options;
   const readConsistency = clocks === 'default' ? defaultValues()['read-consistency'] : 'lease';
-  return { ...options, timing: { ...options.timing, readConsistency } };
+  return { ...options, clocks, timing: { ...options.timing, readConsistency } };
 }
 
 /** Returns the result of a run, in which a stale read is no failure if the run has asked for one. */
@@ -46,21 +56,15 @@ export class MemberClocks {
   readonly enabled: boolean;
   /** True if the clocks of a suspended machine stop. Otherwise it is only paused. */
   readonly stop: boolean;
+  /** True if leases may overlap, so that only the clients' replies can be judged. */
+  readonly breaksLease: boolean;
 
-  constructor(options: RunOptions, timing: Timing) {
-    const { seed, clocks, bugs, script, part, faults, pops, priorities, oddMember } = options;
+  constructor({ seed, clocks = false }: RunOptions, timing: Timing) {
     this.#seed = seed;
     this.#timing = timing;
-    const isOrdinary = [bugs, script, part, faults, options.timing, pops, priorities, oddMember].every(
-      (one) => one === undefined,
-    );
-    this.enabled = clocks === undefined ? isOrdinary && new Prng(seed, 1281).chance(ORDINARY_SHARE) : clocks !== false;
-    this.stop = clocks === 'default' || clocks === 'stopped-lease' || timing.readConsistency === 'quorum';
-  }
-
-  /** True if leases may overlap, so that only the clients' replies can be judged. */
-  get breaksLease(): boolean {
-    return this.stop && this.#timing.readConsistency === 'lease';
+    this.enabled = clocks !== false;
+    this.stop = this.enabled && clocks !== 'lease';
+    this.breaksLease = clocks === 'stopped-lease';
   }
 
   /** Kinds of faults that the run has beside those of its seed. */
