@@ -371,7 +371,7 @@ export class Faults {
     if (life === undefined) return;
     const { clocks, network, scheduler } = this.#sim;
     const prng = this.#prng;
-    const lastsMs = clocks.electionMsMax * (0.2 + 1.8 * prng.unit());
+    const lastsMs = clocks.electionMsMax * (0.3 + 2.2 * prng.unit());
     life.engineThread.stall(lastsMs);
     life.consensusThread.stall(lastsMs);
     network.hold(id, scheduler.nowMs + lastsMs + prng.unit() * RESENT_MS_MAX);

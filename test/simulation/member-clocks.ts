@@ -19,6 +19,17 @@ export const STALE_RUNS = 'runs with a stale read';
 
 const ORDINARY_SHARE = 1 / 3;
 const FAULTS: readonly FaultKind[] = ['suspend', 'hasty-restart'];
+/**
+ * Options for half of the runs that name their mode. A stale read needs a write on another leader during the suspension,
+ * for which dense faults seldom leave time.
+ */
+const FOCUSED: Partial<RunOptions> = {
+  faults: [...FAULTS, 'transfer', 'slow-link'],
+  faultGapMs: 1200,
+  fatalRecords: false,
+  filling: false,
+  snapshotDamage: false,
+};
 /** Every heartbeat interval stays below every election timeout, as the manual asks. */
 const TICKS_MS = [10, 20, 25];
 /** Factors on the run's election timeout. */
@@ -40,7 +51,8 @@ export function withClocks(options: RunOptions): RunOptions {
   const clocks = options.clocks ?? drawnMode(options);
   if (clocks === false) return options;
   const readConsistency = clocks === 'default' ? defaultValues()['read-consistency'] : 'lease';
-  return { ...options, clocks, timing: { ...options.timing, readConsistency } };
+  const isFocused = options.clocks !== undefined && new Prng(options.seed, 1280).chance(0.5);
+  return { ...(isFocused && FOCUSED), ...options, clocks, timing: { ...options.timing, readConsistency } };
 }
 
 /** Returns the result of a run, in which a stale read is no failure if the run has asked for one. */
