@@ -17,6 +17,8 @@ export type ClocksMode = (typeof CLOCKS_MODES)[number];
 export const STALE = ['linearizability', 'session order', 'WATCH', 'monotonic reads', 'real time'];
 export const STALE_RUNS = 'runs with a stale read';
 
+/** Options that only size, trace or shrink a run. With any other, the seed chooses no mode. */
+const ORDINARY_OPTIONS = ['seed', 'until', 'nodes', 'onTrace', 'without', 'membership', 'snapshots', 'workload'];
 const ORDINARY_SHARE = 1 / 3;
 const FAULTS: readonly FaultKind[] = ['suspend', 'hasty-restart'];
 /**
@@ -38,11 +40,8 @@ const STRETCHES = [1, 1, 2, 4];
 const DRIFT_SHARE = 0.04;
 
 function drawnMode(options: RunOptions): ClocksMode | false {
-  const { seed, bugs, script, part, faults, timing, pops, priorities, oddMember, sick } = options;
-  const prng = new Prng(seed, 1281);
-  const isOrdinary = [bugs, script, part, faults, timing, pops, priorities, oddMember, sick].every(
-    (one) => one === undefined,
-  );
+  const prng = new Prng(options.seed, 1281);
+  const isOrdinary = Object.keys(options).every((name) => ORDINARY_OPTIONS.includes(name));
   return isOrdinary && prng.chance(ORDINARY_SHARE) && prng.pick(['default', 'lease'] as const);
 }
 

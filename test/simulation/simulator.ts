@@ -182,10 +182,7 @@ export interface RunOptions extends Sizes {
   readonly logOnly?: WitnessProfile | false;
   /** If set, the members have priorities. With true the seed chooses them. */
   readonly priorities?: true | PriorityProfile;
-  /**
-   * If set, members have different timeouts, and are suspended. If absent, the seed chooses; off in runs with seeded bugs,
-   * a script, named faults or timing, pops, priorities, an odd member or several clusters.
-   */
+  /** If set, members have different timeouts, and are suspended. If absent, the seed of an ordinary run chooses. */
   readonly clocks?: ClocksMode | false;
   /** Called before the run, to schedule faults and checks of a test's own. */
   readonly script?: (sim: Simulator) => void;
