@@ -21,31 +21,34 @@ async function isIdle(node: TestNode): Promise<boolean> {
   return Number(info.get('raft_last_index')) === index;
 }
 
-/** Returns the least time of a command. A busy machine can only add to what the protocol needs. */
-function leastMs(node: TestNode, ...command: string[]): Promise<number> {
+/**
+ * Returns the least time of each command. A busy machine can only add to what the protocol needs. The commands take
+ * turns: of reads in a row, each could find the round of the node's own health check under way.
+ */
+function leastMs(node: TestNode, ...commands: string[][]): Promise<number[]> {
   return node.withClient(async (client) => {
-    const times: number[] = [];
-    while (times.length < 4) {
-      await until('no entry to be in flight', () => isIdle(node));
-      const startMs = performance.now();
-      expect(await client.ask(...command)).toBe('OK');
-      times.push(performance.now() - startMs);
-    }
-    return least(times);
+    const times = commands.map((): number[] => []);
+    for (let tries = 0; tries < 4; tries++)
+      for (const [at, command] of commands.entries()) {
+        await until('no entry to be in flight', () => isIdle(node));
+        const startMs = performance.now();
+        expect(await client.ask(...command)).toBe('OK');
+        times[at]!.push(performance.now() - startMs);
+      }
+    return times.map((all) => least(all));
   });
 }
 
-test('a write at the leader takes one round trip and a read none; a follower adds one', async () => {
+test('a read takes one round trip on any node, and a write one at the leader and two at a follower', async () => {
   const cluster = await startCluster({
     between: (port) => delayingRelay(port, LONG_TRIP_MS / 2),
     directives: ['--election-timeout-ms', String(10 * LONG_TRIP_MS)],
   });
   const leader = await cluster.leader();
   const [follower] = await cluster.followers();
-  const times: number[] = [];
-  for (const node of [leader, follower!])
-    times.push(await leastMs(node, 'SET', 'k', 'OK'), await leastMs(node, 'GET', 'k'));
-  expect(times.map((ms) => Math.floor(ms / LONG_TRIP_MS + 0.1))).toEqual([1, 0, 2, 1]);
+  const times: number[][] = [];
+  for (const node of [leader, follower!]) times.push(await leastMs(node, ['SET', 'k', 'OK'], ['GET', 'k']));
+  expect(times.flat().map((ms) => Math.floor(ms / LONG_TRIP_MS + 0.1))).toEqual([1, 1, 2, 1]);
 });
 
 test("the loss of the leader's region heals within three seconds, and the leader returns", async () => {
@@ -55,7 +58,7 @@ test("the loss of the leader's region heals within three seconds, and the leader
   });
   const [home, other] = [cluster.node(0), cluster.node(1)];
   await cluster.lead(home);
-  expect(await leastMs(home, 'SET', 'key', 'OK')).toBeGreaterThan(0.9 * ROUND_TRIP_MS);
+  expect((await leastMs(home, ['SET', 'key', 'OK']))[0]).toBeGreaterThan(0.9 * ROUND_TRIP_MS);
 
   // A lost region closes no connection: it only falls silent.
   await home.ask('SET', 'last', 'acknowledged');
