@@ -111,6 +111,7 @@ export class Retention {
 
   async once(publishedIndex: number, isFull = true): Promise<void> {
     const { store, clusterId, logger, signal } = this.#options;
+    const wasOwed = this.#isOwed;
     this.#isOwed = false;
     // A short window keeps the archive small, and its store may have no room for another hour of it.
     const listsAll = isFull || (this.#rules?.windowMs ?? Infinity) <= EVERY_MS;
@@ -118,7 +119,10 @@ export class Retention {
     const { catalog, freshFrom } = await (listsAll ? this.catalog.readAll() : this.catalog.readRecent());
     const rules = this.#rules;
     this.#isOwed = rules === undefined;
-    if (rules === undefined) return;
+    if (rules === undefined) {
+      if (!wasOwed) logger.info({}, 'no backups are deleted until the retention is agreed');
+      return;
+    }
     // The keys of segments sort before those of all snapshots.
     const keptUpTo = freshFrom === undefined ? '' : snapshotsFrom(clusterId, freshFrom + 1).after;
     const plan = await this.#plan(catalog, rules, publishedIndex, keptUpTo);
