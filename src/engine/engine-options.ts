@@ -74,6 +74,8 @@ export interface EngineOptions {
   readonly previous?: PreviousProcess | undefined;
   /** Returns the content of the bootstrap entry, in case this node leads a cluster that was never bootstrapped. */
   readonly bootstrap: () => Bootstrap;
+  /** Returns false while `bootstrap` lacks answers of connected members. A new cluster waits a short time for them. */
+  readonly isBootstrapReady?: (() => boolean) | undefined;
   /** Name of this node if it has machine-version-hold. */
   readonly holdsVersionAs?: string | undefined;
   /** Returns the time after a loss of leadership at which clients of unsettled writes are told UNCERTAIN. */

@@ -527,8 +527,8 @@ export class Engine implements ApplyHost {
         return this.logQuota.setRoom(message.bytes - bytes, (message.deletionBytes ?? 0) - bytes, message.wish);
       }
       case 'versions':
-        this.logVersion.met(message.others);
         this.#options.host.peersMet(message.others);
+        this.logVersion.met(message.others);
         return;
       case 'surplus':
         this.#options.host.surplusChanged(message.isSurplus);

@@ -40,6 +40,7 @@ export interface LogVersionOptions {
   readonly link: EngineLink;
   readonly clock: Clock;
   readonly bootstrap: () => Bootstrap;
+  readonly isBootstrapReady?: (() => boolean) | undefined;
   readonly holdsVersionAs?: string | undefined;
 }
 
@@ -174,7 +175,8 @@ export class LogVersion {
   /** Newest version that the members present run; undefined while a new cluster waits for the others. */
   get #foundingVersion(): number | undefined {
     const present = this.#others?.filter(({ machineVersion }) => machineVersion > 0);
-    const isComplete = present !== undefined && present.length === this.#others?.length;
+    const areAllPresent = present !== undefined && present.length === this.#others?.length;
+    const isComplete = areAllPresent && this.#options.isBootstrapReady?.() !== false;
     if (!isComplete && this.#options.clock.monotonicMs() - this.#leadsSinceMs < MEETING_MS) return undefined;
     return commonVersion(present);
   }

@@ -458,6 +458,7 @@ export class Node {
           [SCRIPT_CEILING, server.scriptCeiling.lowestBytes],
         ],
       }),
+      isBootstrapReady: () => server.joint.hasAsked,
       holdsVersionAs: values['machine-version-hold'] ? values['node-id'] : undefined,
       uncertainAfterMs: () => config.values['uncertain-after-ms'],
       leaderWaitMs: LEADER_WAIT_ELECTIONS * values['election-timeout-ms'],

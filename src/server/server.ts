@@ -569,7 +569,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#gaps.peersMet(others);
     this.questions.peersMet(others);
     this.profiles.connected(engines);
-    this.joint.ask();
+    this.joint.ask(engines);
     this.#accessReports.connected(engines);
     this.digests.peersMet(others);
     this.blocked.processes.peersMet(others);

@@ -36,6 +36,7 @@ test("a separate snapshotter keeps the cluster's history, until an operator shor
     await node.save();
   };
   const short = snapshotterOf(node, '--snapshot-retention', '1');
+  await short.says(/tailing the log/);
   await save();
   const [first] = manifests();
   for (let left = 4; left > 0; left--) await save();
@@ -66,6 +67,7 @@ test('a member without the keys stores nothing in clear, and its cache is that o
   await alerted(first, 'backup-keys-missing');
   await alerted(first, 'do not agree on object-store-key-file');
 
+  await until('the decision', async () => String(await odd.ask('CONFIG', 'GET', 'memcached-database')).endsWith(',3'));
   const cache = net.connect(cachePort, '127.0.0.1');
   onTestFinished(() => void cache.destroy());
   cache.write('set item 0 0 1\r\nx\r\n');
@@ -79,7 +81,7 @@ test('a member without the keys stores nothing in clear, and its cache is that o
     ),
   ).toEqual(['OK', 1]);
 
-  snapshotterOf(first);
+  await snapshotterOf(first).says(/tailing the log/);
   await first.save();
   expect(inClear()).toEqual([]);
 });

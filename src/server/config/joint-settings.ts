@@ -21,7 +21,7 @@ import {
 } from '../../base/replicated-settings.ts';
 import { putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import type { ServerHost } from '../host.ts';
-import { ANSWER_MS_MAX, missingOf, type Outcome } from '../peer-questions.ts';
+import { ANSWER_MS_MAX, type Outcome } from '../peer-questions.ts';
 import { jsonCodec, NOTHING, type Topic } from '../peer-topics.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'snapshots'>;
@@ -33,6 +33,7 @@ type Wishes = Readonly<Partial<Record<JointSettingName, number | undefined>>>;
 interface Round {
   readonly version: number;
   readonly atMs: number;
+  readonly connected: readonly number[];
   /** Absent while the question is open. */
   outcome?: Outcome<Wishes>;
 }
@@ -88,20 +89,24 @@ export class JointSettings {
   get #hasHeardOthers(): boolean {
     const { engine, options } = this.#server;
     const awaitsShards = options.config.values.shard !== '' && engine.machine.stamps.origin === undefined;
-    return this.#round?.outcome !== undefined && !awaitsShards;
+    return this.hasAsked && !awaitsShards;
   }
 
   get #haveAllAnswered(): boolean {
-    const outcome = this.#round?.outcome;
-    return outcome !== undefined && missingOf(outcome).length === 0;
+    return this.#round?.outcome?.answers.size === this.#server.questions.members.length;
   }
 
-  /** Call it when a member has come or gone: it may have restarted with another configuration. */
-  ask(): void {
+  /** True once the connected members have answered, or have let the time for that pass. */
+  get hasAsked(): boolean {
+    return this.#round?.outcome !== undefined;
+  }
+
+  /** Asks the connected members with data. One that has come may have restarted with another configuration. */
+  ask(connected: readonly number[]): void {
     const { engine, questions } = this.#server;
-    const round: Round = { version: engine.machine.version, atMs: this.#server.monotonicMs() };
+    const round: Round = { version: engine.machine.version, atMs: this.#server.monotonicMs(), connected };
     this.#round = round;
-    questions.ask(TOPIC, null, (outcome) => void (round.outcome = outcome));
+    questions.ask(TOPIC, null, (outcome) => void (round.outcome = outcome), { to: connected });
   }
 
   cron(nowMs: number): void {
@@ -111,7 +116,7 @@ export class JointSettings {
     const { role, settings, version } = engine.machine;
     // A log without the settings has left CONFIG SET to each node, so earlier answers may be outdated.
     if (round.version !== version || (round.outcome.silent.length > 0 && nowMs - round.atMs >= ANSWER_MS_MAX))
-      return this.ask();
+      return this.ask(round.connected);
     if (this.#isLogging || !engine.isLeader || engine.loading || engine.isSettling || engine.logQuota.isFull) return;
     const decided = JOINT_SETTING_NAMES.flatMap((name) => {
       if (settings[name] !== UNDECIDED || (role.writeRefusal !== undefined && !isBackupSetting(name))) return [];
