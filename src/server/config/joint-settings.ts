@@ -68,7 +68,8 @@ export class JointSettings {
   get backupPolicy(): BackupPolicy {
     const { engine, options } = this.#server;
     const { 'snapshot-retention': retentionSeconds, 'backup-encryption': encryption } = engine.machine.settings;
-    const isCurrent = !engine.loading && engine.leader !== 0;
+    // A changed line that is on its way into the log may lengthen the retention.
+    const isCurrent = !engine.loading && engine.leader !== 0 && options.config.lineKeeper?.isLogging !== true;
     const hasLongest = isCurrent && retentionSeconds === UNDECIDED && this.#haveAllAnswered;
     const longestSeconds = this.#agreed('snapshot-retention') ?? options.config.values['snapshot-retention'];
     return {

@@ -146,6 +146,16 @@ test.each(
   expect(reloaded(b.machine).digest()).toEqual(b.machine.digest());
 });
 
+test('a newcomer without the lines takes the retention and the encryption of the running shards', () => {
+  const sharing = new Sharing();
+  const backup = ['--snapshot-retention', '0', '--object-store-key-file', '/keys'];
+  sharing.start('a', backup, { slots: '0-8191', hasSeeds: false });
+  sharing.settle();
+  const b = sharing.start('b', []);
+  sharing.settle();
+  expect(b.server.joint.backupPolicy).toMatchObject({ retentionSeconds: 0, encryption: 'yes' });
+});
+
 describe('a link that moves between a list and its items, to a node that has other ones', () => {
   function settleWithStandIn(sharing: Sharing): void {
     sharing.apart.add('copy');
