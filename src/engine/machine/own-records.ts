@@ -102,6 +102,8 @@ function applyJointDecision(context: CommandContext, decided: SettingList): void
     assignSetting(settings, name, value);
     // A value from files must not replace other shards'. Only a command's `auto`, which they have too, needs a new time.
     if ((stamps.find('setting', name)?.timeMs ?? 0) > SEED_MS) stamps.changed(context, 'setting', name);
+    // A shard makes its list of items anew when this count rises.
+    else stamps.changes++;
   }
   context.reply.ok();
 }

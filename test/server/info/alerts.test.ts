@@ -122,7 +122,7 @@ function gather(
   if (hasStatus) node.answerStatus(true);
   for (const message of node.outbox.splice(0)) {
     if (message.type !== 'to-engine' || !(message.to in answers)) continue;
-    const [, id, topic] = /^\["ask",(\d+),"(alerts|password)"/.exec(Buffer.from(message.payload).toString()) ?? [];
+    const [, id, topic] = /^\["ask",(\d+),"(alerts|directives)"/.exec(Buffer.from(message.payload).toString()) ?? [];
     const answer = topic === 'alerts' ? answers[message.to] : '';
     const text = typeof answer === 'string' ? answer : JSON.stringify(answer);
     if (id !== undefined) node.server.fromEngine(message.to, Buffer.from(JSON.stringify(['answer', Number(id), text])));
