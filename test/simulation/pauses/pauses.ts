@@ -19,6 +19,8 @@ const PAUSES_MS = [5, 50, 400, 2000];
 /** Writes of the workload that a pause lets pass, as Redis does. */
 const PASSING = ['ACL', 'SCRIPT'];
 
+const STARTING = /LOADING |previous errors/;
+
 export class Pauses {
   readonly enabled: boolean;
   readonly counts = { pauses: 0, unpauses: 0, 'records held': 0 };
@@ -100,14 +102,16 @@ export class Pauses {
     sim.scheduler.after(line === undefined ? 50 : PATIENCE_MS, () => end(undefined));
   }
 
-  /** Checks a run without faults. Its first leader may come too late for the earliest writes. */
+  /** Checks a run without faults. A node that has not got its first data refuses for that reason. */
   check(): void {
     if (!this.#isCalm) return;
-    const writes = this.#sim.history.operations.filter(({ kind }) => kind === 'write' || kind === 'exec');
-    const servedMs = writes.find(({ position }) => position >= 0)?.completedMs ?? Infinity;
-    const failed = writes.find(
-      ({ expected, invokedMs, reply }) =>
-        invokedMs > servedMs && typeof reply === 'string' && reply.startsWith('-') && reply !== expected,
+    const failed = this.#sim.history.operations.find(
+      ({ expected, kind, reply }) =>
+        (kind === 'write' || kind === 'exec') &&
+        typeof reply === 'string' &&
+        reply.startsWith('-') &&
+        reply !== expected &&
+        !STARTING.test(reply),
     );
     if (failed !== undefined)
       throw new Violation('pause', `operation ${failed.id} has got ${JSON.stringify(failed.reply)} instead of waiting`);
