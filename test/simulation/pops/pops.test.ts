@@ -19,6 +19,19 @@ test.each([
   for (const name of ['jobs confirmed', event]) expect(counts[name], name).toBeGreaterThan(0);
 });
 
+test('the idle workers of a silent node swallow no job', () => {
+  const counts = countsOf(3, {
+    pops: 'faults',
+    faults: [],
+    alsoFaults: [],
+    membership: false,
+    filling: false,
+    chaosMs: 500,
+  });
+  for (const name of ['jobs popped for a silent node', 'woken jobs returned by the leader', 'woken jobs released'])
+    expect(counts[name], name).toBeGreaterThan(0);
+});
+
 test('lost machines, cuts and lost page caches lose no kept job, and double no other', () => {
   const counts = countsOf(4, {
     pops: 'faults',

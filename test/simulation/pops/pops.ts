@@ -12,7 +12,15 @@ export type PopsMode = 'calm' | 'elections' | 'restarts' | 'faults';
 type Await = (what: string, condition: () => boolean) => void;
 
 const MODES: readonly PopsMode[] = ['calm', 'elections', 'restarts', 'faults', 'faults', 'faults'];
-const SILENCES = ['lost machine', 'lost machine', 'long cut', 'long stall', 'long freeze', 'short freeze'] as const;
+const SILENCES = [
+  'lost machine',
+  'frozen and lost machine',
+  'frozen and lost machine',
+  'long cut',
+  'long stall',
+  'long freeze',
+  'short freeze',
+] as const;
 /** Chance that a reply with a job is a point at which its node may crash. */
 const POINT_CHANCE = 0.03;
 /** Longest wait for a node that has kept pops and idle workers, and the time for which the workers go on after it has fallen silent. */
@@ -50,6 +58,11 @@ export function withPops(options: RunOptions): RunOptions {
 /** Lifts the memory limit, since an eviction would lose jobs by right. */
 export function withoutEviction({ replicas, replicated }: Settings): Settings {
   return { replicas, replicated: replicated.filter(([name]) => !name.startsWith('maxmemory')) };
+}
+
+function lose(node: SimNode): void {
+  node.keepDown();
+  node.replace();
 }
 
 export class Pops implements Site {
@@ -179,6 +192,7 @@ export class Pops implements Site {
         network.block(node.id, id);
       }
       this.#isWorkOver = scheduler.nowMs >= untilMs;
+      if (silence === 'frozen and lost machine' && this.#isWorkOver && node.life === silent) lose(node);
       return this.#isWorkOver && !others.some(({ life }) => hasPops(life));
     });
     if (silence === 'long cut' && node.life === silent) this.ledger.silences.get(silent)!.untilMs = scheduler.nowMs;
@@ -186,15 +200,12 @@ export class Pops implements Site {
 
   /** Begins a silence, except for the cut of links, and has the idle keys filled through the other nodes. */
   #silence(life: Life, silence: (typeof SILENCES)[number]): void {
-    const { node } = life;
     const { scheduler } = this.sim;
     const stallMs = silence === 'short freeze' ? this.prng.unit() * SHORT_FREEZE_MS : STALL_MS;
     const fromMs = scheduler.nowMs;
     this.ledger.silences.set(life, { fromMs, untilMs: silence === 'long cut' ? Infinity : fromMs + stallMs });
-    if (silence === 'lost machine') {
-      node.keepDown();
-      node.replace();
-    } else if (silence !== 'long cut') {
+    if (silence === 'lost machine') lose(life.node);
+    else if (silence !== 'long cut') {
       life.engineThread.stall(stallMs);
       if (silence !== 'long stall') life.consensusThread.stall(stallMs);
     }
