@@ -84,7 +84,7 @@ class PoppedElements extends NullReply {
   add(element: (Uint8Array | string)[]): void {
     if (this.#elements.length >= RECORD_ELEMENTS_MAX || this.#bytes >= RECORD_FULL_BYTES) this.closeRecord();
     this.#elements.push(element);
-    this.#bytes += element.at(-1)!.length;
+    for (const arg of element) this.#bytes += arg.length;
   }
 
   override double(score: number): void {
