@@ -234,7 +234,9 @@ export class Reads {
     const request = this.#request;
     if (request?.id !== id) return;
     this.#request = undefined;
-    this.#confirm(request, index, timeMs);
+    // Unlike the clock of consensus, the one that stamps the entries goes on after the wall clock has jumped back.
+    this.#cell.load();
+    this.#confirm(request, index, this.#cell.selfIsLeader ? Math.max(timeMs, this.#logClock.nowMs()) : timeMs);
     this.#requestIfWanted();
     this.onApplied();
   }

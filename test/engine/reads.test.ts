@@ -109,6 +109,17 @@ describe('on a leader without a lease', () => {
     expect([requests(), reader.take()]).toEqual([0, expect.stringContaining('1-1')]);
   });
 
+  test('a read is judged by the clock that stamps the entries, which goes on when the wall clock jumps back', () => {
+    const { node, reader, writer } = setUp();
+    writer.send('SET k v PX 10000');
+    node.commitAll();
+    node.clock.wallErrorMs = -3_600_000;
+    node.clock.nowMs += 4000;
+    reader.send('PTTL k');
+    node.answerRead(node.machine.timeMs);
+    expect(reader.take()).toBe(':6000\r\n');
+  });
+
   test('an entry confirms no read that arrived after it had left', () => {
     const { node, reader, readAndWrite } = setUp();
     readAndWrite();
