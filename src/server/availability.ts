@@ -88,6 +88,11 @@ export class Availability {
     return !this.canServe && !this.#server.group.isAlone;
   }
 
+  /** True if the leader has long confirmed no read of this node. A node that merely lags still gets confirmations. */
+  get isUnconfirmed(): boolean {
+    return this.#unansweredMs >= this.#waitMsMax;
+  }
+
   /** Leader to name to clients; 0: none. */
   get leader(): number {
     const { engine } = this.#server;

@@ -273,6 +273,7 @@ export interface ServerHost extends ServerApi {
     readonly unavailableMs: number;
     readonly shouldBeAvoided: boolean;
     readonly isStalled: boolean;
+    readonly isUnconfirmed: boolean;
     readonly leader: number;
     readonly whyUnavailable: string | undefined;
   };

@@ -19,6 +19,7 @@ import type { SessionView } from '../sessions/session-view.ts';
 type Host = Pick<
   ServerHost,
   | 'after'
+  | 'availability'
   | 'blocked'
   | 'checks'
   | 'engine'
@@ -131,11 +132,14 @@ export class Gaps implements CommandCheck {
     this.sendAway(this.#subscribers);
   }
 
-  /** True while no entry can pass this node by. A member that may not campaign keeps the name of a lost leader. */
+  /**
+   * True while no entry can pass this node by. A member that may not campaign keeps the name of a lost leader, and may
+   * stay connected to one that was deposed.
+   */
   get #followsLog(): boolean {
-    const { engine, group } = this.#server;
+    const { availability, engine, group } = this.#server;
     if (group.others.length === 0) return true;
-    if (engine.logFailure !== undefined || group.poison.isStopped) return false;
+    if (engine.logFailure !== undefined || group.poison.isStopped || availability.isUnconfirmed) return false;
     return engine.isLeader || this.#connected.includes(engine.leader);
   }
 

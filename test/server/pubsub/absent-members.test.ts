@@ -1,6 +1,6 @@
 // PUBSUB beside a member that is not connected: it never counts a subscriber less than there may be.
 import { expect, test } from 'vitest';
-import type { ManualNode } from '../manual-node.ts';
+import { ManualNode } from '../manual-node.ts';
 import { subscriber, Trio } from './trio.ts';
 
 const UNSURE = '-TRYAGAIN member n3 is not connected, and may still have subscribers\r\n';
@@ -60,6 +60,22 @@ test('a member that still reaches the leader never counts as empty', () => {
   trio.cut(3, 2);
   trio.pass(20_000);
   expect([holder.closing, ask(trio, one), ask(trio, two)]).toEqual([false, counted(1), UNSURE]);
+});
+
+test.each([
+  ['closes its subscribers in time if that confirms no reads', false],
+  ['keeps its subscribers if that confirms reads, however far it lags', true],
+])('a learner that stays connected to the last leader it knew %s', (_, isConfirmed) => {
+  const node = ManualNode.follower();
+  node.server.availability.start();
+  const holder = subscriber(node);
+  for (let passedMs = 0; passedMs < 10_000; passedMs += 50) {
+    node.clock.pass(50);
+    for (const message of node.outbox.splice(0))
+      if (isConfirmed && message.type === 'read-index')
+        node.deliver({ type: 'read-state', id: message.id, index: 1000, timeMs: 0 });
+  }
+  expect(holder.closing).toBe(!isConfirmed);
 });
 
 test('a new leader waits anew, since the member may have reached the last one', () => {
