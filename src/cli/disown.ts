@@ -8,7 +8,7 @@ import { chooseStore } from '../node/store-options.ts';
 import { hasOption } from '../platform/options.ts';
 import { print } from '../platform/terminal.ts';
 import { hasArchived, listClusters } from '../snapshots/archive/catalog.ts';
-import { disownedKey, isDisowned, readRecord } from '../snapshots/archive/cluster-records.ts';
+import { disownedKey, intactRecord, isDisowned, readRecord } from '../snapshots/archive/cluster-records.ts';
 
 export async function disown([id, ...rest]: readonly string[]): Promise<void> {
   if (id === undefined || id.startsWith('-') || !CLUSTER_ID.test(id))
@@ -40,7 +40,7 @@ async function replacedBy(store: ObjectStore, id: string): Promise<string> {
   // The likeliest mistake is the id of the waiting cluster, which may have come from a recovery itself.
   for (const other of ids)
     if (
-      (await predecessorOf(store, other)) === id &&
+      (await intactRecord(store, other))?.predecessor === id &&
       !(await isDisowned(store, other)) &&
       (await hasArchived(store, other))
     )
@@ -51,14 +51,4 @@ async function replacedBy(store: ObjectStore, id: string): Promise<string> {
   const predecessor = parentOf((await readRecord(store, id)).record);
   if (predecessor !== undefined) return predecessor;
   throw new OperationalError('CONFIG', `cluster ${id} has replaced no other cluster: give the id of the successor`);
-}
-
-/** Returns undefined for a damaged record too, which must not keep an operator from ending an outage. */
-async function predecessorOf(store: ObjectStore, id: string): Promise<string | undefined> {
-  try {
-    return (await readRecord(store, id)).record?.predecessor;
-  } catch (thrown) {
-    if (thrown instanceof OperationalError && thrown.code === 'OBJECT_DAMAGED') return undefined;
-    throw thrown;
-  }
 }

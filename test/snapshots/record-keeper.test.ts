@@ -200,3 +200,23 @@ test.each([
   expect(await descentWith()).toMatchObject({ kind: 'one', last: { id: 'c' } });
   expect(warn.mock.calls).toEqual([[{ original: 'old' }, expect.stringContaining('set replaces-cluster old')]]);
 });
+
+test('replaces-cluster also reaches a copy that this cluster has replaced since', async () => {
+  const store = new MemoryStore();
+  const label = { name: 'shop', shard: '' };
+  const record = { ...label, clusterId: 'c', predecessor: 'copy', serial: 3, predecessorIndexes: { copy: 9 } };
+  await writeClusterRecord(store, { ...label, clusterId: 'old', serial: 1 });
+  await writeClusterRecord(store, { ...label, clusterId: 'copy', copyOf: 'old', serial: 2 });
+  await writeClusterRecord(store, record);
+  for (const id of ['old', 'copy', 'c']) await store.put(segmentKey(id, 1, 9), []);
+  const warn = vi.fn();
+  const check = (...replaced: string[]): Promise<boolean> =>
+    new RecordKeeper(store, record, { ...silentLogger, warn }, undefined, replaced).check();
+  await check('copy');
+  expect(descentOf(await storedClusters(store, label), [])).toEqual({ kind: 'several', ids: ['c', 'old'] });
+  await check('old');
+  expect(descentOf(await storedClusters(store, label), [])).toMatchObject({ kind: 'one', last: { id: 'c' } });
+  await store.put('cluster-copy/cluster.json', [Buffer.from('damaged')]);
+  expect(await check('old')).toBe(true);
+  expect(warn.mock.calls).toEqual([[{ original: 'old' }, expect.stringContaining('set replaces-cluster old')]]);
+});

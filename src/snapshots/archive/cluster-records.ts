@@ -87,6 +87,16 @@ export async function readRecord(store: ObjectStore, clusterId: string): Promise
   );
 }
 
+/** Returns undefined for a damaged record too. It is for another cluster's record, whose damage must stop nothing. */
+export async function intactRecord(store: ObjectStore, clusterId: string): Promise<ClusterRecord | undefined> {
+  try {
+    return (await readRecord(store, clusterId)).record;
+  } catch (thrown) {
+    if (thrown instanceof OperationalError && thrown.code === 'OBJECT_DAMAGED') return undefined;
+    throw thrown;
+  }
+}
+
 /** Returns false for a cluster that has only its record, as after an interrupted founding. */
 export async function hasBackup(store: ObjectStore, clusterId: string): Promise<boolean> {
   for await (const { key } of listAll(store, clusterFolder(clusterId), { limit: 3 }))

@@ -6,13 +6,14 @@
 // - The configured label is applied only once after a start. Snapshotters whose configurations differ, as while a
 //   cluster is renamed node by node, do not take turns in rewriting it.
 // - A cluster from `holdfast restore` becomes a successor only if replaces-cluster names the cluster that it is a copy of.
+//   That holds also for a copy that this cluster has replaced since, which has no snapshotter of its own any more.
 // - A store that fails here disturbs neither archive nor retention.
 import type { ClusterRecord } from '../../base/cluster-record.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Founding } from '../../base/inquiry.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
-import { hasBackup, makeSuccessor, nameCluster } from '../archive/cluster-records.ts';
+import { hasBackup, intactRecord, makeSuccessor, nameCluster } from '../archive/cluster-records.ts';
 
 /** Copy of the record that outlives the process. Real: src/snapshots/install/noted-record.ts. */
 export interface RecordNote {
@@ -38,7 +39,8 @@ export class RecordKeeper {
   readonly #logger: Logger;
   readonly #note: RecordNote | undefined;
   readonly #replaced: readonly string[];
-  #hasWarned = false;
+  /** True once the copies in this cluster's line are settled. The configuration changes only with a restart. */
+  #isSettled = false;
   /** Record by the configuration and the data directory. Its label is empty once the store has had it. */
   #wanted: ClusterRecord;
   /** Record as it was last seen in the store. */
@@ -80,6 +82,7 @@ export class RecordKeeper {
           { predecessor: record.predecessor },
           "the cluster's record no longer claims to replace its predecessor, which has archived more since the recovery",
         );
+      if (!this.#isSettled) await this.#settleEarlier(record);
       return true;
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
@@ -93,13 +96,23 @@ export class RecordKeeper {
     const { copyOf } = record;
     if (copyOf === undefined) return record;
     if (this.#replaced.includes(copyOf)) return makeSuccessor(this.#store, record);
-    if (!this.#hasWarned && (await hasBackup(this.#store, copyOf)))
+    if (!this.#isSettled && (await hasBackup(this.#store, copyOf)))
       this.#logger.warn(
         { original: copyOf },
-        'this cluster is a restored copy, and does not replace its original in the object store: ' +
+        'this cluster comes from a restored copy, which does not replace its original in the object store: ' +
           `if that is gone for good, set replaces-cluster ${copyOf} and restart the nodes`,
       );
-    this.#hasWarned = true;
     return record;
+  }
+
+  /** Settles the clusters that this one has replaced, back to the first that replaces none. */
+  async #settleEarlier({ clusterId, predecessor }: ClusterRecord): Promise<void> {
+    const seen = new Set([clusterId]);
+    for (let id = predecessor; id !== undefined && !seen.has(id);) {
+      seen.add(id);
+      const earlier = await intactRecord(this.#store, id);
+      id = earlier && (await this.#settled(earlier)).predecessor;
+    }
+    this.#isSettled = true;
   }
 }
