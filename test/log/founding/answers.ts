@@ -80,7 +80,9 @@ export const orderFor = (clusterId: string, more: Partial<RecoveryOrder> = {}): 
   ...more,
 });
 
-type RecordFields = Pick<ClusterRecord, 'predecessor' | 'isOrdered'> & { readonly founders?: string };
+type RecordFields = Partial<Pick<ClusterRecord, 'shard' | 'predecessor' | 'copyOf' | 'isOrdered'>> & {
+  readonly founders?: string;
+};
 
 /** Returns a cluster that has only its record in the store. `founders`: the characters of their `incarnations`. */
 export const recorded = (id: string, recordedMs: number, { founders, ...rest }: RecordFields = {}): StoredCluster => ({

@@ -4,7 +4,7 @@
 // What must hold: no directory is usable before all are written and found to fit together.
 import fs from 'node:fs';
 import path from 'node:path';
-import { parentOf, type StoredCluster } from '../../../base/cluster-record.ts';
+import { hasGrownSince, parentOf, type StoredCluster } from '../../../base/cluster-record.ts';
 import { entryIndex } from '../../../base/entry.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import type { ObjectStore } from '../../../base/interfaces/object-store.ts';
@@ -89,7 +89,7 @@ const nameOf = ({ id, record }: StoredCluster): string =>
   `${record === undefined || record.shard === '' ? '' : `shard ${record.shard}, `}cluster ${id}`;
 
 /** Returns the clusters to begin with: the present one of each shard, the most recently active first, then earlier ones. */
-function firstClusters(stored: readonly StoredCluster[], location: string): StoredCluster[] {
+export function firstClusters(stored: readonly StoredCluster[], location: string): StoredCluster[] {
   const shards = stored.filter(({ record }) => (record?.shard ?? '') !== '');
   if (shards.length === 0) throw refusal(`${location} has no backup of a shard; check --store and --cluster-name`);
   const present = [...new Set(shards.map(({ record }) => record?.shard))].flatMap((shard) => {
@@ -99,7 +99,12 @@ function firstClusters(stored: readonly StoredCluster[], location: string): Stor
     );
     return descent.kind === 'one' ? descent.last : [];
   });
-  if (present.length === 0 || new Set(shards.map(({ record }) => record?.name)).size > 1)
+  const copies = shards.filter(
+    ({ record, isDisowned }) => isDisowned !== true && shards.some(({ id }) => id === record?.copyOf),
+  );
+  // A shard that has archived nothing since a copy began may be left over from a set that this copy's set has replaced.
+  const isAnyCurrent = present.some((one) => copies.every((copy) => hasGrownSince(one, copy)));
+  if (!isAnyCurrent || new Set(shards.map(({ record }) => record?.name)).size > 1)
     throw refusal(
       [
         `${location} has several sets of shards; name any one shard of the wanted set:`,
