@@ -10,6 +10,7 @@ import { listClusters, readCatalog } from '../snapshots/archive/catalog.ts';
 import { hasBackup, isDisowned, readRecord, storedClusters } from '../snapshots/archive/cluster-records.ts';
 import { restorableSpan } from '../snapshots/archive/restorable-span.ts';
 
+const COPY_OF = '(copy of';
 const HEAD = ['cluster', 'name', 'shard', 'restorable from', 'to', 'last stored', 'replaces'];
 
 export const isNamed = ({ name, shard }: ClusterLabel): boolean => name !== '' || shard !== '';
@@ -43,9 +44,12 @@ export async function chooseCluster(
     const what = isRequired
       ? `no single current cluster with the name '${label.name}'${label.shard === '' ? '' : ` and the shard '${label.shard}'`}`
       : `several clusters (${ids.join(', ')})`;
+    const advice = rows.some((row) => row.at(-1)!.startsWith(COPY_OF))
+      ? '. If a copy was a trial, run holdfast disown with its id; otherwise set replaces-cluster on its nodes'
+      : '';
     throw new OperationalError(
       'CONFIG',
-      `${store.location} has ${what}; name one with --cluster\n\n${tableText([HEAD, ...rows])}`,
+      `${store.location} has ${what}; name one with --cluster${advice}\n\n${tableText([HEAD, ...rows])}`,
     );
   } finally {
     plain.close();
@@ -71,7 +75,7 @@ async function rowOf(store: ObjectStore, plain: ObjectStore, id: string): Promis
     0,
   );
   const times = [span?.fromMs ?? 0, span?.toMs ?? 0, storedMs].map((ms) => (ms === 0 ? '' : timeText(ms)));
-  const origin = copyOf === undefined ? predecessor : `(copy of ${copyOf})`;
+  const origin = copyOf === undefined ? predecessor : `${COPY_OF} ${copyOf})`;
   const replaces = origin !== undefined && (await isDisowned(plain, id)) ? '(disowned)' : origin;
   // A name may hold characters that control a terminal.
   return [id, name, shard, ...times, replaces ?? ''].map((cell) => cell.replace(/\p{C}/gu, '?') || '-');

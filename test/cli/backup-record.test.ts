@@ -151,5 +151,7 @@ describe('a store of several clusters', () => {
     for (const name of fs.readdirSync(path.join(dir, 'cluster-old/log')))
       fs.utimesSync(path.join(dir, 'cluster-old/log', name), later, later);
     expect((await run(...configured)).failure).toContain('several clusters');
+    await writeClusterRecord(new DirectoryStore(dir), { clusterId: 'c', name: 'shop', shard: '', copyOf: 'old' });
+    expect((await listed('--cluster-name', 'shop')).failure).toMatch(/set replaces-cluster[^]*\(copy of old\)/);
   });
 });

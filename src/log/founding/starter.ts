@@ -246,12 +246,7 @@ export class Starter {
       if (leaders.length === 0 || !(thrown instanceof OperationalError)) throw thrown;
     }
     const [leader] = leaders;
-    if (leader === undefined)
-      throw waiting(
-        `cluster ${known[0]!.clusterId} exists on ${known.map(({ name }) => name).join(', ')}, but has no leader that could take this node in. ` +
-          'Start its other members. If most of their directories are lost, go on from one that is left: ' +
-          `set restore-from-survivor ${known[0]!.clusterId} NAME on all nodes, or run holdfast restore --from-node`,
-      );
+    if (leader === undefined) throw waiting(noLeaderText(known));
     const rival = leaders.find((other) => other.clusterId !== leader.clusterId);
     if (rival !== undefined)
       throw waiting(`${leader.name} and ${rival.name} lead different clusters: correct peers, or set cluster-id`);
@@ -605,6 +600,20 @@ const otherOrderText = (order: string | undefined): string =>
 /** Returns the cluster if a second look at the store shows another one in its place, or more of its log. */
 const ifChanged = (before: StoredCluster | undefined, now: StoredCluster | undefined): StoredCluster | undefined =>
   before?.id === now?.id && before?.lastIndex === now?.lastIndex ? undefined : (before ?? now);
+
+function noLeaderText(members: readonly MemberAnswer[]): string {
+  const { clusterId } = members[0]!;
+  // The founders of such a cluster elect no leader without this node (first-meeting.ts), so each side waits for the other.
+  const mayBeNew = members.every(({ founding, committed }) => founding === undefined && committed.index === 0);
+  return (
+    `cluster ${clusterId} exists on ${members.map(({ name }) => name).join(', ')}, but has no leader that could take this node in. ` +
+    (mayBeNew
+      ? 'If holdfast init has just made or restored it, run holdfast init for this node too. Otherwise start'
+      : 'Start') +
+    ' its other members. If most of their directories are lost, go on from one that is left: ' +
+    `set restore-from-survivor ${clusterId} NAME on all nodes, or run holdfast restore --from-node`
+  );
+}
 
 const staleText = ({ clusterId }: Founding, reason: string): string =>
   `this node does not finish the founding of cluster ${clusterId}: ${reason}. ` +

@@ -36,7 +36,8 @@ function whyNoFirstElection(members: readonly MemberState[]): string | undefined
   return (
     `this node has no log yet, and a new cluster begins only once all its founders have met. Missing: ${missing.join(', ')}. ` +
     'Start every founder after holdfast init, and let each reach all others. If a directory is refused because it ' +
-    'was made again, empty it and run holdfast init --rejoin yes'
+    'was made again, empty it and run holdfast init --rejoin yes. If a founder will never run, make the cluster ' +
+    'again without it'
   );
 }
 

@@ -234,6 +234,13 @@ describe('[leader-admits] a node enters a running cluster only if its leader ans
     expect(n1.events).toEqual(['look n2', 'look n3']);
   });
 
+  test('a node is told to run holdfast init if the founders from that command may be waiting for it', () => {
+    const beside = (more: Partial<MemberAnswer>): unknown => outcomeOf({ answers: { n2: follower('n2', 'c', more) } });
+    expect(beside({ committed: committed(0, NAMES) })).toMatch('run holdfast init for this node too');
+    expect(beside({ committed: committed(0, NAMES), founding: foundingOf('c', 'abc') })).not.toMatch('holdfast init');
+    expect(beside({ committed: committed(5, NAMES) })).not.toMatch('holdfast init');
+  });
+
   test('a single member that is no founder keeps the empty founders from founding', () => {
     expect(outcomeOf({ peers: [...NAMES, 'n4'], answers: { n4: follower('n4', 'c') } })).toMatch(NO_LEADER);
   });
