@@ -60,7 +60,9 @@ test('a member without the keys stores nothing in clear, and its cache is that o
   });
   const [first, odd] = [cluster.node(0), cluster.node(2)];
   const objects = (): Buffer[] =>
-    [...readFiles(store)].flatMap(([file, bytes]) => (/cluster\.json$|\.tmp/.test(file) ? [] : [bytes]));
+    [...readFiles(store)].flatMap(([file, bytes]) =>
+      file.includes('cluster.json') || bytes.length === 0 ? [] : [bytes],
+    );
   const inClear = (): Buffer[] => objects().filter((bytes) => !bytes.toString('latin1').startsWith('HOLDENC'));
   await until('the odd member to act', () => objects().length > 0 || odd.output.includes('stores nothing'));
   expect(objects()).toEqual([]);
