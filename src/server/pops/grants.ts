@@ -67,7 +67,7 @@ export class Grants {
     this.#decisions = new Map(wakes.map(({ idText }) => [idText, before.get(idText) ?? -passedMs]));
     if (!engine.isLeader) return [];
     const unclaimed: KeptPop[] = [];
-    const silent = new Map<number, KeptPop>();
+    const silent = new Set<number>();
     for (const pop of wakes) {
       const decision = this.#decisions.get(pop.idText);
       if (typeof decision !== 'number') continue;
@@ -76,12 +76,10 @@ export class Grants {
         const waitedMs = decision + passedMs;
         this.#decisions.set(pop.idText, waitedMs);
         unclaimed.push(pop);
-        if (waitedMs >= (blocked.isOfLostMember(pop.node) ? LOST_MS : SILENCE_MS)) silent.set(processOf(pop), pop);
+        if (waitedMs >= (blocked.isOfLostMember(pop.node) ? LOST_MS : SILENCE_MS)) silent.add(processOf(pop));
       }
     }
     for (const pop of unclaimed) if (silent.has(processOf(pop))) this.#decisions.set(pop.idText, 'returned');
-    // Otherwise the elements would go to the next clients of the same process.
-    for (const origin of silent.values()) blocked.endWaitsOf(origin);
     return wakes.filter(({ idText }) => this.#decisions.get(idText) === 'returned');
   }
 }

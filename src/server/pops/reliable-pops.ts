@@ -20,7 +20,7 @@ import type { InfoPart, Service } from '../service.ts';
 import { Deliveries, TICK_MS, TICKS_IN_SECOND } from './deliveries.ts';
 import { Grants } from './grants.ts';
 import { HoldGate } from './hold-gate.ts';
-import { SilentNodes } from './silent-nodes.ts';
+import { processOf, SilentNodes } from './silent-nodes.ts';
 import { WithheldReplies } from './withheld-replies.ts';
 
 type Host = Pick<
@@ -165,7 +165,7 @@ export class ReliablePops implements Service {
 
   /** Returns the kept pops that no process looks after, and ends a hold that has run out. */
   #review(): void {
-    const { engine, group } = this.#server;
+    const { blocked, engine, group } = this.#server;
     const { keptPops, slots } = engine.machine;
     if (engine.loading || engine.leader === 0) return;
     const { node, boot } = engine.origin;
@@ -180,6 +180,8 @@ export class ReliablePops implements Service {
     const own = pops.filter((pop) => pop.node === node);
     const hasRestarted = own.some((pop) => pop.boot !== boot);
     this.#giveBack(own, hasRestarted ? 'this node has restarted' : 'their clients got no reply');
+    // Otherwise the elements would go to the next clients of the same process.
+    for (const [pop] of Map.groupBy(overdue, processOf).values()) blocked.endWaitsOf(pop!);
     const names = new Set(overdue.map((pop) => group.member(pop.node)?.name ?? `number ${pop.node}`));
     this.#giveBack(overdue, `node ${[...names].join(', ')} is silent`);
     // Any record of this kind ends the hold.

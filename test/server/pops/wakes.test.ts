@@ -97,6 +97,14 @@ describe('the leader', () => {
     expect([read(node, range), keptPops.size, waiters.size]).toEqual([bulks('a', 'b', 'c', 'd', 'e'), 0, 0]);
   });
 
+  test('ends the waits of a silent node before it returns a job, so that its next idle worker does not take it', () => {
+    const node = ManualNode.leader();
+    for (const session of [10, 11, 12]) run(node, 'BRPOP queue:a 0', session);
+    run(node, 'LPUSH queue:a job', 1, PUSHER);
+    pass(node, 12_000);
+    expect([read(node, 'LRANGE queue:a 0 -1'), node.machine.waiters.size]).toEqual([bulks('job'), 0]);
+  });
+
   test('returns them sooner if it has lost the member', () => {
     const { node } = withWake();
     node.othersRun(0);
