@@ -10,7 +10,6 @@ import {
   ReplicatedSettings,
   type IntegerSettingName,
 } from '../../base/replicated-settings.ts';
-import type { Old } from '../../old/old.ts';
 import { strayByte } from './config-text.ts';
 
 export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: string };
@@ -310,7 +309,10 @@ function patternMistake(pattern: string): string | undefined {
   return undefined;
 }
 
-/** Keywords and glob patterns of `reliable-pops`, kept as one text with single spaces between them. '' is `auto`. */
+/**
+ * Keywords and glob patterns of `reliable-pops`, kept as one text with single spaces between them. The stored text is
+ * empty for `auto`, whereas an empty argument means `none`.
+ */
 export function keyPatterns(options: Options): Directive<string> {
   const format = (value: string): string => value || POPS_AUTO;
   return declare<string>('', options, {
@@ -319,7 +321,7 @@ export function keyPatterns(options: Options): Directive<string> {
     accumulates: true,
     parse: (args, before) => {
       if (args.length === 0) return fail('wrong number of arguments');
-      if (args.join(' ') === '') return done('');
+      if (args.join(' ') === '') return done(POPS_NONE);
       const given = args.map((arg) => [POPS_AUTO, POPS_NONE].find((keyword) => keyword === arg.toLowerCase()) ?? arg);
       if (given.includes(POPS_NONE))
         return given.length === 1
@@ -335,16 +337,6 @@ export function keyPatterns(options: Options): Directive<string> {
     format,
     lines: (value) => [format(value).split(' ')],
   });
-}
-
-/**
- * Returns why CONFIG SET must refuse this text for `reliable-pops`, although a file may have it. An empty text used to
- * turn the setting off, so whoever sends it may expect either.
- */
-export function misleadingPops(text: string, old: Old): string | undefined {
-  if (!old.popsLackAuto)
-    return text === '' ? 'the patterns are missing: write none to turn it off, or auto' : undefined;
-  return text.toLowerCase().split(' ').includes(POPS_AUTO) ? 'auto needs the upgrade to be finished' : undefined;
 }
 
 /** Classes of keyspace notifications, as letters. */

@@ -15,6 +15,7 @@ import {
   isJointSetting,
   isSettingAt,
   isTextSetting,
+  POPS_AUTO,
   REPLICATED_SETTING_NAMES,
   REPLICATED_SETTING_KEYWORDS,
   ReplicatedSettings,
@@ -30,7 +31,7 @@ import {
 import { globMatchText } from '../../commands/common/glob.ts';
 import { oldAt } from '../../old/old.ts';
 import { hasOwnStore, prepareRewrite, type ConfigFiles, type LoadedConfig } from './config-file.ts';
-import { misleadingPops, type Parsed } from './config-kinds.ts';
+import type { Parsed } from './config-kinds.ts';
 import {
   DIRECTIVE_NAMES,
   directive,
@@ -272,10 +273,7 @@ export class Config {
   get(patterns: readonly string[], hasAllRights = false): Array<readonly [string, string]> {
     const found = new Map<string, string>();
     const show = (shown: string, name: DirectiveName): void => {
-      // Until its upgrade is finished, a cluster without patterns does not have `auto`.
-      const isOff =
-        name === 'reliable-pops' && this.#current(name) === '' && oldAt(this.#cluster().version).popsLackAuto;
-      if (!found.has(shown)) found.set(shown, isOff ? '' : directive(name).format(this.#current(name)));
+      if (!found.has(shown)) found.set(shown, this.#shown(name));
     };
     for (const pattern of patterns) {
       if (!/[[*?]/.test(pattern)) {
@@ -292,6 +290,16 @@ export class Config {
       for (const [name, value] of this.#passedOver) if (globMatchText(pattern, name, true)) found.set(name, value);
     }
     return [...found];
+  }
+
+  /** Returns true for `reliable-pops` until the cluster's upgrade is finished. */
+  #lacksAuto(name: DirectiveName): boolean {
+    return name === 'reliable-pops' && oldAt(this.#cluster().version).popsLackAuto;
+  }
+
+  #shown(name: DirectiveName): string {
+    const value = this.#current(name);
+    return value === '' && this.#lacksAuto(name) ? '' : directive(name).format(value);
   }
 
   /** Checks a whole CONFIG SET before anything changes. A string is the error reply. */
@@ -325,6 +333,12 @@ export class Config {
     const replicated: Array<readonly [ReplicatedSettingName, SettingValue]> = [];
     for (const [name, text] of own) {
       if (!directive(name).runtime) continue;
+      if (this.#lacksAuto(name)) {
+        // A tool that sets again the empty value of CONFIG GET must not keep the cluster from getting `auto`.
+        if (text === '' && this.#current(name) === '') continue;
+        if (text.toLowerCase().split(' ').includes(POPS_AUTO))
+          return failed(name, 'auto needs the upgrade to be finished');
+      }
       const parsed = this.#parse(name, text);
       if (!parsed.ok) {
         if (IMMUTABLE_IN_REDIS.has(name)) return failed(name, `${IMMUTABLE}: ${parsed.error}`);
@@ -333,8 +347,6 @@ export class Config {
         continue;
       }
       Object.assign(values, { [name]: parsed.value });
-      const misleads = name === 'reliable-pops' ? misleadingPops(text, oldAt(this.#cluster().version)) : undefined;
-      if (misleads !== undefined) return failed(name, misleads);
       if (isNeverLocal(name) || this.#isShared(name))
         replicated.push([name, settingOf(name, parsed.value as SettingValue)]);
       else (local as Record<string, unknown>)[name] = parsed.value;

@@ -47,22 +47,25 @@ test('the patterns are the same bytes from every source', () => {
   ]).toEqual(Array(7).fill(BYTES));
 });
 
-test('the default is auto, and so is an empty line of a file or the environment', () => {
+test('the default is auto', () => {
   const node = ManualNode.leader(`--${NAME}`, 'a');
   expect(ask(node, 'CONFIG', 'SET', NAME, 'AUTO')).toBe(OK);
   expect([shown(ManualNode.leader()), shown(node)]).toEqual(['auto', 'auto']);
   expect([
     node.machine.settings[NAME],
     seedOf(filesWith(`${NAME} auto\n${NAME} auto`)),
-    seedOf(filesWith(`${NAME} a\n${NAME} ""`)),
-    seedOf(filesWith(`${NAME} a`, { HOLDFAST_RELIABLE_POPS: '""' })),
-  ]).toEqual(Array(4).fill(new ReplicatedSettings()[NAME]));
+    seedOf(filesWith('', { HOLDFAST_RELIABLE_POPS: '' })),
+  ]).toEqual(Array(3).fill(new ReplicatedSettings()[NAME]));
 });
 
-test('CONFIG SET refuses the empty value, which used to turn the setting off', () => {
+test.each(['None', '""'])('%s turns the setting off, from every source', (text) => {
   const node = ManualNode.leader(`--${NAME}`, 'a');
-  expect(ask(node, 'CONFIG', 'SET', NAME, '')).toMatch(/^-ERR .*write none to turn it off/);
-  expect([ask(node, 'CONFIG', 'SET', NAME, 'None'), shown(node)]).toEqual([OK, 'none']);
+  expect(ask(node, 'CONFIG', 'SET', NAME, text.replace('""', ''))).toBe(OK);
+  expect([
+    shown(node),
+    seedOf(filesWith(`${NAME} a\n${NAME} ${text}`)),
+    seedOf(filesWith(`${NAME} a`, { HOLDFAST_RELIABLE_POPS: text })),
+  ]).toEqual(Array(3).fill('none'));
 });
 
 test.each([
@@ -70,6 +73,7 @@ test.each([
   ['a|auto', 'a auto'],
   ['auto a|none', 'none'],
   ['none|a', 'a'],
+  ['""|a', 'a'],
 ])('the lines %s give %s', (lines, value) => {
   expect(seedOf(filesWith(`${NAME} ${lines.replace('|', `\n${NAME} `)}`))).toBe(value);
 });

@@ -111,6 +111,7 @@ describe('a cluster of the previous release', () => {
     const client = new Worker(node);
     const state = (): unknown[] => [client.ask('CONFIG GET reliable-pops'), covered(node)];
     expect(client.ask('CONFIG SET reliable-pops auto')).toEqual({ error: expect.stringMatching(/upgrade/) as string });
+    // Tools set again all that CONFIG GET has returned.
     expect(client.ask('CONFIG', 'SET', 'reliable-pops', '')).toBe('OK');
     expect(state()).toEqual([['reliable-pops', ''], []]);
     const backup = snapshotOf(node.machine);
@@ -121,9 +122,11 @@ describe('a cluster of the previous release', () => {
 
   test.each([
     ['none', []],
+    ['', []],
     ['job?', ['jobs']],
-  ])('keeps the value %s', (value, keys) => {
-    const node = older('--reliable-pops', value);
+  ])('keeps the value %j that it is given', (value, keys) => {
+    const node = older('--reliable-pops', 'queue:*');
+    expect(new Worker(node).ask('CONFIG', 'SET', 'reliable-pops', value)).toBe('OK');
     finishUpgrade(node);
     expect(covered(node)).toEqual(keys);
   });
