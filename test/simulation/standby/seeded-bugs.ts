@@ -72,8 +72,8 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
     'a primary that has yielded goes on taking writes',
     WRONG_WRITE,
     CLUSTER_ROLE,
-    "if (role.kind === 'primary') return undefined;\n  const why",
-    "if (role.kind === 'primary' || role.kind === 'yielded') return undefined;\n  const why",
+    "if (role.kind === 'primary') return cutOver &&",
+    "if (role.kind === 'primary' || role.kind === 'yielded') return cutOver &&",
   ),
   bug(
     'only the gate judges writes',
