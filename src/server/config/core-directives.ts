@@ -356,8 +356,8 @@ const operation = {
     scope: 'replicated',
     runtime: true,
     docs:
-      'Members on which CLIENT LIST, CLIENT KILL by a filter and CONFIG SET requirepass act: the node that gets the ' +
-      'command, or the whole cluster. In cluster mode they always act on one node.',
+      'Members on which CLIENT LIST, CLIENT KILL by a filter, CLIENT PAUSE and CONFIG SET requirepass act: the node ' +
+      'that gets the command, or the whole cluster. In cluster mode, all but CLIENT PAUSE act on one node.',
   }),
   'reliable-pops': kinds.keyPatterns({
     group: 'operation',
