@@ -4,6 +4,7 @@ import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
 import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
+import { bytesOf, MEMCACHED_PORT, WITH_PORT } from '../../features/memcached/cache-node.ts';
 import { reloaded } from '../../features/slots/manual-shards.ts';
 import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
@@ -161,6 +162,19 @@ describe('writes that stand behind the pause in the log', () => {
     askOnce(node, 'CLIENT UNPAUSE');
     expect([once.take(), other.take(), watcher.take()]).toEqual([':1\r\n', '+OK\r\n', '*-1\r\n']);
     expect(ask(node, once, `HOLDFAST ONCE ${id} INCR n`)).toBe(':1\r\n');
+  });
+
+  test("include those of memcached's clients", () => {
+    const node = ManualNode.follower(...WITH_PORT);
+    const [early, late] = [node.connect(MEMCACHED_PORT), node.connect(MEMCACHED_PORT)];
+    early.sendBytes(bytesOf('set n 0 0 1\r\n1\r\nincr n 1\r\n'));
+    orderElsewhere(node, 'write', '60000');
+    settle(node);
+    late.sendBytes(bytesOf('get n\r\nset k 0 0 1\r\nx\r\n'));
+    settle(node);
+    expect([early.take(), late.take(), node.server.pause.held.isIdle]).toEqual(['', 'END\r\n', false]);
+    askOnce(node, 'CLIENT UNPAUSE');
+    expect([early.take(), late.take()]).toEqual(['STORED\r\n2\r\n', 'STORED\r\n']);
   });
 
   test('are dropped with their client', () => {
