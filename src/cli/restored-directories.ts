@@ -9,6 +9,7 @@ import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
 import { ownershipOf } from '../features/shards/machine/part.ts';
+import { clusterRoleOf } from '../features/standby/machine/part.ts';
 import { replaceSynced, syncPath, writeSynced } from '../platform/fsync.ts';
 import { type ProgressLine, sizeText } from '../platform/terminal.ts';
 import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
@@ -57,7 +58,12 @@ export class RestoredDirectories {
       this.#create();
       return this.#write(machine, line);
     });
-    this.summary = `created ${this.#dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(bytes)} each, digest ${digest}`;
+    const { cutOver } = clusterRoleOf(machine).state;
+    this.summary =
+      `created ${this.#dirs.join(', ')} for the new cluster ${clusterId}, ${sizeText(bytes)} each, digest ${digest}` +
+      (cutOver === undefined
+        ? ''
+        : `\nits data were cut over to ${cutOver.target}, so it refuses writes until you send it HOLDFAST WRITABLE`);
     const { isSharded, name } = ownershipOf(machine);
     this.advice = [
       isSharded

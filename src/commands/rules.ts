@@ -52,6 +52,8 @@ export type JudgedCommand = CommandDeclaration & { readonly forLog: unknown };
 export interface RoleRules {
   /** Error for writes; undefined if the cluster takes them. */
   readonly writeRefusal: string | undefined;
+  /** Error for changes of users and replicated settings. A primary takes them even if it refuses writes. */
+  readonly settingsRefusal: string | undefined;
   /** True if the cluster's slots must stay as they are, since a cluster in another region has the same ones. */
   readonly isPaired: boolean;
   /** True unless the cluster is a standby, or has given way to one. It may refuse writes all the same. */
@@ -80,6 +82,7 @@ export const EVERY_SLOT: SlotRules = {
 
 export const ALWAYS_WRITABLE: RoleRules = {
   writeRefusal: undefined,
+  settingsRefusal: undefined,
   isPaired: false,
   isPrimary: true,
   isFenced: false,

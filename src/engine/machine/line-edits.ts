@@ -20,7 +20,7 @@ import type { LineEdit, LineEdits } from './record-codec.ts';
 
 /** A standby has its primary's settings, except those of its own backup. */
 export const heedsLine = (role: RoleRules, setting: string): boolean =>
-  role.writeRefusal === undefined || isBackupSetting(setting);
+  role.settingsRefusal === undefined || isBackupSetting(setting);
 
 /** Notes the edit of an item's line, unless it is late or repeated. Returns whether the item is to get the line's value. */
 function takesEdit(context: CommandContext, kind: ItemKind, name: string, edit: LineEdit, startedMs: number): boolean {

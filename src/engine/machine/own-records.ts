@@ -87,7 +87,7 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
 /** Returns an error text if the password stays. */
 function setDefaultPassword(context: CommandContext, hash: string): string | undefined {
   const error =
-    context.role.writeRefusal ?? must(context.users, 'apply has users').set(DEFAULT_USER, passwordRules(hash));
+    context.role.settingsRefusal ?? must(context.users, 'apply has users').set(DEFAULT_USER, passwordRules(hash));
   if (error === undefined) context.stamps.changed(context, 'user', DEFAULT_USER);
   return error;
 }
@@ -98,7 +98,7 @@ function applyJointDecision(context: CommandContext, decided: SettingList): void
   for (const [name, value] of decided) {
     if (!isJointSetting(name) || settings[name] !== UNDECIDED) continue;
     if (!isReplicatedSettingValue(old.version, name, value)) continue;
-    if (role.writeRefusal !== undefined && !isBackupSetting(name)) continue;
+    if (role.settingsRefusal !== undefined && !isBackupSetting(name)) continue;
     assignSetting(settings, name, value);
     // A value from files must not replace other shards'. Only a command's `auto`, which they have too, needs a new time.
     if ((stamps.find('setting', name)?.timeMs ?? 0) > SEED_MS) stamps.changed(context, 'setting', name);
@@ -128,7 +128,7 @@ export function applySettings(context: CommandContext, record: RecordView): void
       assignSetting(context.settings, name, value);
       continue;
     }
-    refusal = isOfOwnBackup ? undefined : context.role.writeRefusal;
+    refusal = isOfOwnBackup ? undefined : context.role.settingsRefusal;
     if (refusal !== undefined) continue;
     if (!isSettingAt(version, name) || !isReplicatedSettingValue(version, name, value)) continue;
     // Raising the version completes a value that the older log held in part, unless the cluster has another by now.

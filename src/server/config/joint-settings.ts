@@ -120,7 +120,7 @@ export class JointSettings {
       return this.ask(round.connected);
     if (this.#isLogging || !engine.isLeader || engine.loading || engine.isSettling || engine.logQuota.isFull) return;
     const decided = JOINT_SETTING_NAMES.flatMap((name) => {
-      if (settings[name] !== UNDECIDED || (role.writeRefusal !== undefined && !isBackupSetting(name))) return [];
+      if (settings[name] !== UNDECIDED || (role.settingsRefusal !== undefined && !isBackupSetting(name))) return [];
       const value = this.#agreed(name);
       return value !== undefined && isReplicatedSettingValue(version, name, value) ? [[name, value] as const] : [];
     });

@@ -1,7 +1,10 @@
 // The source of an export: its pause, its refusal of writes afterwards, and what its standby and its backups get.
 import { expect, test } from 'vitest';
+import { directoriesFor } from '../../../src/cli/restore.ts';
+import { restoreLines } from '../../../src/platform/terminal.ts';
 import { infoAlerts } from '../../../src/server/info/alert-rules.ts';
 import { beginNewCluster } from '../../../src/snapshots/restore/restore.ts';
+import { tempDir } from '../../lib/temp-dir.ts';
 import { reloaded } from '../slots/manual-shards.ts';
 import { pair, type Region, Regions } from './regions.ts';
 
@@ -36,6 +39,16 @@ test('writes wait during a cut-over, and are refused after it until an operator 
   expect([a.ask('HOLDFAST WRITABLE'), a.ask('SET k 1'), a.info('cut_over_to')]).toEqual(['OK', 'OK', undefined]);
 });
 
+test('an operator can still change users and settings', () => {
+  const a = new Regions().add('a');
+  a.ask('ACL SETUSER leaked on >x +@read ~*');
+  cutOver(a);
+  const changes = ['ACL DELUSER leaked', 'CONFIG SET maxmemory 1gb', 'CONFIG SET maxmemory 2gb requirepass y'];
+  expect(changes.map((change) => a.ask(change))).toEqual([1, 'OK', 'OK']);
+  expect([textOf(a, 'AUTH leaked x'), a.ask('AUTH y')]).toEqual([expect.stringContaining('WRONGPASS'), 'OK']);
+  expect(textOf(a, 'SET k 1')).toMatch(REFUSED);
+});
+
 test('the refusal is in snapshots, outlasts a restore, and raises an alert', () => {
   const a = new Regions().add('a');
   cutOver(a);
@@ -44,6 +57,17 @@ test('the refusal is in snapshots, outlasts a restore, and raises an alert', () 
   beginNewCluster(restored);
   expect(restored.role.writeRefusal).toMatch(REFUSED);
   expect(infoAlerts(new Map([['cut_over_to', 'new:6379']])).map(({ name }) => name)).toContain('cut-over');
+});
+
+test('holdfast restore says that its cluster will refuse writes', () => {
+  const a = new Regions().add('a');
+  const summary = (): string => {
+    const beginning = { machine: reloaded(a.node.machine), clusterId: 'a', members: undefined };
+    return directoriesFor(beginning, { dir: tempDir(), nodes: 1 }, undefined, restoreLines().line).summary;
+  };
+  expect(summary()).not.toContain('WRITABLE');
+  cutOver(a);
+  expect(summary()).toMatch(/cut over to new:6379.*HOLDFAST WRITABLE/);
 });
 
 test.each([

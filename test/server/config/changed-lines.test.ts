@@ -396,7 +396,7 @@ test("a standby's lines change nothing but its own backup, also after its promot
   const members = new Members('maxmemory 100');
   const setRefusal = (text: string | undefined): void => {
     for (const id of [1, 2, 3])
-      Object.defineProperty(members.node(id).machine.role, 'writeRefusal', { value: text, configurable: true });
+      Object.defineProperty(members.node(id).machine.role, 'settingsRefusal', { value: text, configurable: true });
   };
   members.start(1, 'maxmemory 200\nsnapshot-retention 0');
   setRefusal('READONLY');

@@ -135,7 +135,7 @@ function takeOrigin({ args, reply, stamps }: CommandContext): void {
 function take(context: CommandContext): void {
   const { args, old, reply, settings, stamps } = context;
   // The leader may have read the item before its shard yielded. A standby has only what its primary sends.
-  const refusal = old.standbyTakesShardItems ? undefined : context.role.writeRefusal;
+  const refusal = old.standbyTakesShardItems ? undefined : context.role.settingsRefusal;
   if (refusal !== undefined) return reply.error(refusal);
   if (args.latin1(2) === 'origin' && !old.shardTakesNoOrigin) return takeOrigin(context);
   const kind = ITEM_KINDS.find((known) => known === args.latin1(2));

@@ -188,7 +188,7 @@ export class CommonItems {
     const { digest } = this;
     if (digest !== this.#announced) this.#others.announce();
     this.#announced = digest;
-    if (engine.machine.role.writeRefusal !== undefined) return this.#taken.clear();
+    if (engine.machine.role.settingsRefusal !== undefined) return this.#taken.clear();
     if (this.#isBusy || nowMs < this.#retryMs) return;
     const origin = this.#ownOrigin();
     if (origin !== undefined) return this.#start(this.#become(origin));

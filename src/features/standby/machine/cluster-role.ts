@@ -50,9 +50,12 @@ const STALE = 'ERR this step was made for an earlier state';
 const RIVAL = 'ERR this cluster was promoted too, and goes on taking writes: make one of the two follow the other';
 const COPYING = 'LOADING this cluster is loading a copy of its primary';
 
-/** Returns whether the command changes what a standby gets from its primary. Scripts are judged call by call. */
-const writes = ({ essential, flags, forLog }: JudgedCommand): boolean =>
-  essential !== true && (flags.includes('write') || forLog !== undefined);
+/**
+ * Returns whether the command changes data, or users that this cluster gets from its primary. Scripts are judged call by
+ * call.
+ */
+const writes = ({ essential, flags, forLog }: JudgedCommand, { kind }: Role): boolean =>
+  essential !== true && (flags.includes('write') || (forLog !== undefined && kind !== 'primary'));
 
 const readsKeys = ({ flags, name }: CommandDeclaration): boolean =>
   flags.includes('readonly') || name === 'sync' || name === 'psync';
@@ -134,7 +137,7 @@ export class ClusterRole {
   /** Returns the error for a client's command. */
   refusalOf(command: JudgedCommand): string | undefined {
     if (this.writeRefusal === undefined) return undefined;
-    if (writes(command)) return this.writeRefusal;
+    if (writes(command, this.state.role)) return this.writeRefusal;
     return this.isCopying && readsKeys(command) ? COPYING : undefined;
   }
 

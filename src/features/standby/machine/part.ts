@@ -27,6 +27,10 @@ class RolePart implements MachinePart, RecordRole {
     return this.clusterRole.writeRefusal;
   }
 
+  get settingsRefusal(): string | undefined {
+    return this.isPrimary ? undefined : this.writeRefusal;
+  }
+
   get isPaired(): boolean {
     return this.clusterRole.isPaired;
   }
