@@ -4,6 +4,7 @@
 // Rules:
 // - From the answer OK on, the log has no write of a client, until it has an UNPAUSE or has reached the deadline.
 // - In a run without faults, no write gets an error.
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { ADMIN_SCOPES } from '../../../src/base/replicated-settings.ts';
 import type { Operation } from '../checkers/history.ts';
@@ -124,7 +125,10 @@ export const withClusterScope = (settings: Settings): Settings => ({
 });
 
 /** Leaves a calm run nothing else that could refuse a write. */
-export function withPauses(options: RunOptions): RunOptions {
+export function withPauses(given: RunOptions): RunOptions {
+  if (given.pauses === undefined) return given;
+  // A log from before `admin-scope` keeps the scope `node`.
+  const options = { startVersion: MACHINE_VERSION, ...given };
   if (options.pauses !== 'calm') return options;
   return {
     faults: [],
