@@ -78,6 +78,41 @@ const SCRIPT_CACHE: Refusal = {
 };
 const SECOND_CERTIFICATE: Refusal = { unless: /^$/, why: 'a node has one certificate, in tls-cert-file' };
 const TEST_DELAY: Refusal = { unless: /^0$/, why: 'saving and loading cannot be slowed down for tests' };
+/** Directives that can promise something about data, clients or security. */
+const REFUSED: Readonly<Record<string, Refusal>> = {
+  'bitmap-default-roaring': { unless: /^no$/, why: 'a bitmap is a string, and takes memory up to its highest bit' },
+  'client-default-resp': { unless: /^2$/, why: 'a connection starts in RESP2, and HELLO selects the protocol' },
+  'cluster-replica-priority': { unless: /^0$/, why: 'use leader-priority, where the highest number is preferred' },
+  'hotkeys-top-k': { unless: /^0$/, why: 'hot keys are tracked only after HOTKEYS START, as in Redis' },
+  'import-mode': { unless: /^no$/, why: 'keys always expire' },
+  'key-load-delay': TEST_DELAY,
+  'lazyexpire-nested-arbitrary-keys': { unless: /^yes$/, why: 'the leader decides when an expired key is deleted' },
+  loadmodule: {
+    unless: BUILT_IN_MODULE,
+    why: 'only the modules for JSON, search and Bloom filters are built in, and no other can be loaded',
+  },
+  'maxclients-reserved': { unless: /^0$/, why: 'all clients share maxclients, whatever their address' },
+  'maxmemory-eval-scripts': SCRIPT_CACHE,
+  'maxmemory-scripts': SCRIPT_CACHE,
+  'preload-file': { unless: /^$/, why: 'a node loads no file of Redis at its start; use holdfast import' },
+  'priority-subnets': { unless: /^$/, why: 'all clients are served alike, whatever their address' },
+  'rdb-key-save-delay': TEST_DELAY,
+  'rdma-port': { unless: /^0$/, why: 'clients connect over TCP or a Unix socket' },
+  'rename-command': { unless: NEVER, why: 'commands cannot be renamed; restrict them with ACL SETUSER' },
+  'req-res-logfile': { unless: /^$/, why: 'requests and replies are not written to a file' },
+  'tls-alt-cert-file': SECOND_CERTIFICATE,
+  'tls-alt-key-file': SECOND_CERTIFICATE,
+  'tls-auth-clients-user': {
+    unless: /^(off)?$/,
+    why: 'clients log in with AUTH or HELLO, regardless of the name in their certificate',
+  },
+  'tls-expected-peer-name': { unless: /^$/, why: 'members prove by cluster-secret that they belong to the cluster' },
+  'tls-groups': { unless: /^$/, why: 'the groups for the key exchange are those of Node.js' },
+  'tls-groups-mode': { unless: /^permissive$/, why: 'a client without a post-quantum key exchange is accepted too' },
+  'tls-replication': { unless: /^no$/, why: 'use tls-cluster yes, which covers replication between nodes' },
+  unixsocketgroup: { unless: /^$/, why: "the Unix socket has the process's group" },
+};
+
 const ANNOUNCED_ADDRESS: Refusal = { unless: /^$/, why: 'use cluster-announce-ip' };
 const NO_FAILOVER: Refusal = {
   unless: /^no$/,
@@ -91,10 +126,24 @@ const STALE_DATA: Refusal = {
   unless: /^yes$/,
   why: 'each connection chooses: its reads can be stale only after READONLY or HOLDFAST READ',
 };
-/** Directives that can promise something about data, clients or security. */
-const REFUSED: Readonly<Record<string, Refusal>> = {
-  'bitmap-default-roaring': { unless: /^no$/, why: 'a bitmap is a string, and takes memory up to its highest bit' },
-  'client-default-resp': { unless: /^2$/, why: 'a connection starts in RESP2, and HELLO selects the protocol' },
+const CPU_LIST: Refusal = { unless: /^$/, why: 'a node does not bind its threads to processors; use taskset' };
+const CLIENT_CERTIFICATE: Refusal = { unless: /^$/, why: 'a node presents tls-cert-file as a client too' };
+const NO_SUCH_STATISTICS: Refusal = { unless: /^(no|0)$/, why: 'INFO does not have these statistics' };
+const NO_AOF = 'there is no append-only file, and the log is in dir';
+/**
+ * Directives for Redis's replicas and cluster, and for a node's files, process and diagnostics. A value that has no effect
+ * endangers no data, and many stand in working files of Redis, so it does not keep a node from starting.
+ */
+const REFUSED_AT_RUN_TIME: Readonly<Record<string, Refusal>> = {
+  'aof-rewrite-cpulist': CPU_LIST,
+  aof_rewrite_cpulist: CPU_LIST,
+  appenddirname: { unless: /^appendonlydir$/, why: NO_AOF },
+  appendfilename: { unless: /^appendonly\.aof$/, why: NO_AOF },
+  'bgsave-cpulist': CPU_LIST,
+  bgsave_cpulist: CPU_LIST,
+  'bind-source-addr': { unless: /^$/, why: 'the system chooses the address of outgoing connections' },
+  'bio-cpulist': CPU_LIST,
+  bio_cpulist: CPU_LIST,
   'cluster-allow-pubsubshard-when-down': {
     unless: /^yes$/,
     why: 'use close-when-unavailable to turn clients away from a node that cannot serve',
@@ -109,62 +158,7 @@ const REFUSED: Readonly<Record<string, Refusal>> = {
   'cluster-announce-client-tls-port': { unless: /^0$/, why: 'use cluster-announce-tls-port' },
   'cluster-databases': { unless: /^1$/, why: 'cluster mode has only database 0' },
   'cluster-replica-no-failover': NO_FAILOVER,
-  'cluster-replica-priority': { unless: /^0$/, why: 'use leader-priority, where the highest number is preferred' },
   'cluster-slave-no-failover': NO_FAILOVER,
-  'hotkeys-top-k': { unless: /^0$/, why: 'hot keys are tracked only after HOTKEYS START, as in Redis' },
-  'import-mode': { unless: /^no$/, why: 'keys always expire' },
-  'key-load-delay': TEST_DELAY,
-  'lazyexpire-nested-arbitrary-keys': { unless: /^yes$/, why: 'the leader decides when an expired key is deleted' },
-  loadmodule: {
-    unless: BUILT_IN_MODULE,
-    why: 'only the modules for JSON, search and Bloom filters are built in, and no other can be loaded',
-  },
-  'locale-collate': { unless: /^(c|c\.utf-?8|posix)?$/, why: 'SORT and scripts compare strings by their bytes' },
-  'maxclients-reserved': { unless: /^0$/, why: 'all clients share maxclients, whatever their address' },
-  'maxmemory-eval-scripts': SCRIPT_CACHE,
-  'maxmemory-scripts': SCRIPT_CACHE,
-  'preload-file': { unless: /^$/, why: 'a node loads no file of Redis at its start; use holdfast import' },
-  'priority-subnets': { unless: /^$/, why: 'all clients are served alike, whatever their address' },
-  'rdb-key-save-delay': TEST_DELAY,
-  'rdma-port': { unless: /^0$/, why: 'clients connect over TCP or a Unix socket' },
-  'rename-command': { unless: NEVER, why: 'commands cannot be renamed; restrict them with ACL SETUSER' },
-  'replica-announced': { unless: /^yes$/, why: 'SENTINEL lists every member that has data' },
-  'replica-priority': PRIORITY,
-  'replica-serve-stale-data': STALE_DATA,
-  'req-res-logfile': { unless: /^$/, why: 'requests and replies are not written to a file' },
-  'slave-priority': PRIORITY,
-  'slave-serve-stale-data': STALE_DATA,
-  'tls-alt-cert-file': SECOND_CERTIFICATE,
-  'tls-alt-key-file': SECOND_CERTIFICATE,
-  'tls-auth-clients-user': {
-    unless: /^(off)?$/,
-    why: 'clients log in with AUTH or HELLO, regardless of the name in their certificate',
-  },
-  'tls-expected-peer-name': { unless: /^$/, why: 'members prove by cluster-secret that they belong to the cluster' },
-  'tls-groups': { unless: /^$/, why: 'the groups for the key exchange are those of Node.js' },
-  'tls-groups-mode': { unless: /^permissive$/, why: 'a client without a post-quantum key exchange is accepted too' },
-  'tls-replication': { unless: /^no$/, why: 'use tls-cluster yes, which covers replication between nodes' },
-  unixsocketgroup: { unless: /^$/, why: "the Unix socket has the process's group" },
-};
-
-const CPU_LIST: Refusal = { unless: /^$/, why: 'a node does not bind its threads to processors; use taskset' };
-const CLIENT_CERTIFICATE: Refusal = { unless: /^$/, why: 'a node presents tls-cert-file as a client too' };
-const NO_SUCH_STATISTICS: Refusal = { unless: /^(no|0)$/, why: 'INFO does not have these statistics' };
-const NO_AOF = 'there is no append-only file, and the log is in dir';
-/**
- * Directives for a node's files, process and diagnostics. A value that has no effect endangers no data, and many stand in
- * the files of distributions, so it does not keep a node from starting.
- */
-const REFUSED_AT_RUN_TIME: Readonly<Record<string, Refusal>> = {
-  'aof-rewrite-cpulist': CPU_LIST,
-  aof_rewrite_cpulist: CPU_LIST,
-  appenddirname: { unless: /^appendonlydir$/, why: NO_AOF },
-  appendfilename: { unless: /^appendonly\.aof$/, why: NO_AOF },
-  'bgsave-cpulist': CPU_LIST,
-  bgsave_cpulist: CPU_LIST,
-  'bind-source-addr': { unless: /^$/, why: 'the system chooses the address of outgoing connections' },
-  'bio-cpulist': CPU_LIST,
-  bio_cpulist: CPU_LIST,
   'cluster-compatibility-sample-ratio': NO_SUCH_STATISTICS,
   'config-rewrite-source-aware': { unless: /^no$/, why: 'CONFIG REWRITE has only one way to write the file' },
   dbfilename: { unless: /^dump\.rdb$/, why: 'snapshots go to the object store; use holdfast snapshot export' },
@@ -174,12 +168,18 @@ const REFUSED_AT_RUN_TIME: Readonly<Record<string, Refusal>> = {
     unless: /^50(\.0+)? 99(\.0+)? 99\.90*$/,
     why: 'INFO always has the percentiles 50, 99 and 99.9',
   },
+  'locale-collate': { unless: /^(c|c\.utf-?8|posix)?$/, why: 'SORT and scripts compare strings by their bytes' },
   'log-timestamp-format': { unless: /^(legacy|iso8601)$/, why: 'log lines have their time in ISO 8601' },
   'oom-score-adj': { unless: /^no$/, why: 'a node keeps the score that its service manager gives it' },
   pidfile: { unless: /^$/, why: 'a node stays in the foreground, and writes no such file' },
   'rdb-del-sync-files': { unless: /^no$/, why: 'a node always has the data on its disk; see disk-encryption' },
+  'replica-announced': { unless: /^yes$/, why: 'SENTINEL lists every member that has data' },
+  'replica-priority': PRIORITY,
+  'replica-serve-stale-data': STALE_DATA,
   'server-cpulist': CPU_LIST,
   server_cpulist: CPU_LIST,
+  'slave-priority': PRIORITY,
+  'slave-serve-stale-data': STALE_DATA,
   'slowlog-entry-max-argc': { unless: /^32$/, why: 'an entry always keeps 32 arguments' },
   'slowlog-entry-max-string-len': { unless: /^128$/, why: 'an entry always keeps 128 bytes of an argument' },
   'socket-mark-id': { unless: /^0$/, why: 'sockets get no mark' },
