@@ -1,6 +1,6 @@
 // The cluster's rules for its backup, as each node tells them to the snapshotters that report to it.
 import { isCount, isRecord } from './checks.ts';
-import { UNDECIDED } from './replicated-settings.ts';
+import { NO, type ReplicatedSettings, UNDECIDED, YES } from './replicated-settings.ts';
 
 /** Values of `backup-encryption`, the strictest first. */
 const ENCRYPTIONS = ['yes', 'auto', 'no'] as const;
@@ -22,6 +22,14 @@ export type Objection = (typeof OBJECTIONS)[number];
 
 /** Returns the seconds for which a retention keeps history. */
 export const keptSeconds = (retention: number): number => (retention === 0 ? Infinity : retention);
+
+/** Returns whether a setting's value keeps more history than the one in force, or turns the encryption on again. */
+export function protectsMore(name: string, value: number, inForce: ReplicatedSettings): boolean {
+  if (name === 'backup-encryption') return value === YES && inForce[name] === NO;
+  return (
+    name === 'snapshot-retention' && inForce[name] !== UNDECIDED && keptSeconds(value) > keptSeconds(inForce[name])
+  );
+}
 
 export function longestRetention(retentions: ReadonlyArray<number | undefined>): number | undefined {
   const known = retentions.filter((one) => one !== undefined);

@@ -54,6 +54,7 @@ import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
+import { RestoreFile } from '../snapshots/format/restore-files.ts';
 import { AppliedSnapshots } from '../snapshots/install/applied-snapshots.ts';
 import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
@@ -365,10 +366,11 @@ export class Node {
 
   #makeServer(config: Config, machine: Machine, ready: ConsensusReady, services: readonly StartService[]): Server {
     const { nodeId, clusterId, members } = ready;
+    const isRestored = config.files.names(config.values.dir).includes(RestoreFile.folder);
     return new Server({
       config,
       table: machine.table,
-      services: [...services, (server) => new ChangedLines(server)],
+      services: [...services, (server) => new ChangedLines(server, isRestored)],
       clock: this.#clock,
       entropy: this.#entropy,
       logger: this.#logger,

@@ -7,7 +7,10 @@
 //   edit again, and apply knows whether it has counted.
 // - The note is written before CONFIG REWRITE replaces the file, and then takes both versions of the file for unchanged.
 // - A start counts only once the node has a leader. Until then a wrong edit can be taken back without a trace.
+// - The lines at a first start are no edits. Only after a restore, a line counts that protects the backup more than the
+//   setting of the restored moment does.
 import type { Alert } from '../../base/alert.ts';
+import { protectsMore } from '../../base/backup-policy.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import { REPLICATED_SETTING_NAMES, settingNamesAt, type SettingList } from '../../base/replicated-settings.ts';
@@ -45,6 +48,8 @@ export class ChangedLines implements Service, LineKeeper {
   readonly #server: Host;
   /** Monotonic time of the node's start. */
   readonly #bornMs: number;
+  /** True if this is the first start in a restored directory. */
+  readonly #followsRestore: boolean;
   #note: Note;
   /** Note that the file has, or was last meant to get. */
   #saved: Note | undefined;
@@ -57,24 +62,22 @@ export class ChangedLines implements Service, LineKeeper {
   /** Time at which to write the note again, after a failure. */
   #resaveMs = Infinity;
 
-  constructor(server: Host) {
+  constructor(server: Host, isRestored: boolean) {
     this.#server = server;
     this.#bornMs = server.monotonicMs();
-    const { clusterId, config, entropy } = server.options;
+    const { clusterId, config } = server.options;
     const lines = linesOf(config.givenSettings);
     const stored = (this.#saved = this.#load());
     const covered = new Set(settingNamesAt(stored?.version ?? 0).map(lineOf));
+    this.#followsRestore = isRestored && stored === undefined;
     this.#note =
       stored === undefined
         ? firstNote(clusterId, lines)
-        : editedNote(
-            stored,
-            lines,
-            (name) => covered.has(name),
-            () => randomHex(entropy, ID_DIGITS),
-          );
+        : editedNote(stored, lines, (name) => covered.has(name), this.#newId);
     config.lineKeeper = this;
   }
+
+  readonly #newId = (): string => randomHex(this.#server.options.entropy, ID_DIGITS);
 
   get isLogging(): boolean {
     return this.#resendMs === 0 && this.#edited.length > 0;
@@ -107,8 +110,10 @@ export class ChangedLines implements Service, LineKeeper {
     if (engine.loading || engine.leader === 0 || !hasLineEdits(version)) return;
     const nowMs = this.#server.monotonicMs();
     if (this.#start === undefined || version > this.#note.version) {
+      const isFirst = this.#start === undefined;
       this.#start ??= { logMs: engine.logClock.nowMs() - Math.ceil(nowMs - this.#bornMs), ledMs: nowMs };
       this.#note = startedNote(this.#note, Math.max(version, this.#note.version), this.#start.logMs);
+      if (isFirst && this.#followsRestore) this.#editProtectingLines();
     }
     if (this.#record === 'applied') this.#settle(this.#start.logMs);
     if (!engine.isBehind) this.#forgetAgreed();
@@ -116,6 +121,16 @@ export class ChangedLines implements Service, LineKeeper {
     if (this.#record === 'sent' || nowMs < this.#resendMs || this.#edited.length === 0) return;
     const lacksItems = this.#server.services.some((service) => service.lacksSharedItems?.() === true);
     if (!lacksItems || nowMs - this.#start.ledMs >= SHARDS_MS_MAX) this.#send(this.#start.logMs);
+  }
+
+  #editProtectingLines(): void {
+    const { engine, options } = this.#server;
+    const lines = { ...this.#note.lines };
+    for (const [name, value] of options.config.givenSettings) {
+      if (!protectsMore(name, Number(value), engine.machine.settings)) continue;
+      lines[lineOf(name)] = { value, sinceMs: this.#note.sinceMs, edits: [this.#newId()] };
+    }
+    this.#note = { ...this.#note, lines };
   }
 
   #send(startedMs: number): void {

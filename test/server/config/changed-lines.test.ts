@@ -26,6 +26,7 @@ class Members {
   clusterId = 'c';
   version: number;
   lacksSharedItems = false;
+  isRestored = false;
   readonly #running = new Map<number, ManualNode>();
   readonly #log: Uint8Array[];
   #passedMs = 0;
@@ -72,7 +73,7 @@ class Members {
       services: [
         ...SERVICES,
         () => ({ lacksSharedItems: () => this.lacksSharedItems }),
-        (server) => new ChangedLines(server),
+        (server) => new ChangedLines(server, this.isRestored),
       ],
     };
     const node = new ManualNode(...flags);
@@ -203,6 +204,28 @@ test.each<[string, (members: Members) => unknown]>([
   expect([members.maxmemory, members.alerts]).toEqual([100, []]);
   members.restart(1, 'maxmemory 300');
   expect(members.maxmemory).toBe(300);
+});
+
+test.each([
+  ['snapshot-retention', '3600', '7200', '7200'],
+  ['snapshot-retention', '3600', '0', '0'],
+  ['snapshot-retention', '7200', '3600', '7200'],
+  ['snapshot-retention', '0', '3600', '0'],
+  ['backup-encryption', 'no', 'yes', 'yes'],
+  ['backup-encryption', 'yes', 'no', 'yes'],
+  ['maxmemory', '100', '200', '100'],
+])('after a restore of %s %s, a line with %s leaves %s', (name, restored, line, inForce) => {
+  const members = new Members(`${name} ${restored}`);
+  const valueOf = (): string | undefined => members.node(3).server.config.get([name])[0]?.[1];
+  members.clusterId = 'restored';
+  members.restart(2, `${name} ${line}`);
+  expect(valueOf()).toBe(restored);
+  members.isRestored = true;
+  members.restart(1, `${name} ${line}`);
+  expect([valueOf(), members.alerts]).toEqual([inForce, []]);
+  members.set(name, restored);
+  members.restart(1);
+  expect(valueOf()).toBe(restored);
 });
 
 test('a line of a setting that the note could not have is no edit', () => {
