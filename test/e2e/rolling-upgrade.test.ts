@@ -20,7 +20,12 @@ const digestOf = async (node: TestNode): Promise<unknown> =>
 
 test('a rolling upgrade from the previous release under load loses nothing, and raises the machine version', async (context) => {
   const older = previousRelease(context);
-  const cluster = await startCluster({ cold: true, directives: ['--enable-debug-command', 'local'] });
+  const retentions = ['86400', '7776000', '86400'];
+  const cluster = await startCluster({
+    cold: true,
+    directives: ['--enable-debug-command', 'local'],
+    nodeDirectives: (place) => ['--snapshot-retention', retentions[place]!],
+  });
   for (const node of cluster.nodes) node.main = older;
   await cluster.initAndStart();
   await untilVersion(cluster.nodes, MACHINE_VERSION_FLOOR);
@@ -43,6 +48,10 @@ test('a rolling upgrade from the previous release under load loses nothing, and 
     await load.more(300);
   }
   await untilVersion(cluster.nodes, MACHINE_VERSION);
+  for (const node of cluster.nodes)
+    await until(`the longest retention at ${node.name}`, async () =>
+      String(await node.ask('CONFIG', 'GET', 'snapshot-retention')).endsWith(',7776000'),
+    );
   await load.more(300);
   await load.stop();
   console.log(`3 nodes upgraded, ${load.summary}`);
