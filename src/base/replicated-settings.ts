@@ -147,8 +147,9 @@ export const isJointSetting = (name: string): name is JointSettingName =>
 /** First name in the record by which a leader decides joint settings. That record changes only undecided ones. */
 export const JOINT_DECISION = 'joint-decision';
 
-/** Returns whether the setting describes the cluster's own backup. A standby has a backup too, and may change these. */
-export const isBackupSetting = (name: string): boolean => name === 'snapshot-retention' || name === 'backup-encryption';
+/** Settings that describe the cluster's own backup. A standby has a backup too, and may change these. */
+export const BACKUP_SETTING_NAMES: readonly string[] = ['snapshot-retention', 'backup-encryption'];
+export const isBackupSetting = (name: string): boolean => BACKUP_SETTING_NAMES.includes(name);
 
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
 export type IntegerSettingName = Exclude<ReplicatedSettingName, 'reliable-pops'>;

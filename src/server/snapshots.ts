@@ -299,6 +299,13 @@ export class Snapshots implements SnapshotApi {
     return this.#received.values().some((received) => this.#isFresh(received) && received.report.isEncrypted === true);
   }
 
+  /** True if a snapshotter that is not silent has no keys, and has not heard that it needs some. */
+  get mayStorePlain(): boolean {
+    return this.#received
+      .values()
+      .some((received) => !this.#isSilent(received) && received.report.mayStorePlain === true);
+  }
+
   /** Returns whether a snapshotter has sent its last report on this connection. */
   isReporter(session: number): boolean {
     return this.#received.values().some((received) => received.session === session);
@@ -654,6 +661,7 @@ function reportFrom(json: string): { readonly name: string; readonly report: Sna
     fault: clean(error),
     backup: backupStateFrom(given.backup),
     isEncrypted: given.isEncrypted === true,
+    mayStorePlain: given.mayStorePlain === true,
     objection: OBJECTIONS.find((known) => known === given.objection),
     restorableIndex: isCount(given.restorableIndex) ? given.restorableIndex : undefined,
   };

@@ -107,11 +107,12 @@ test('without keys it stores nothing while the cluster encrypts or may do so, an
     await backup.pass();
     expect(backup.names).toEqual([]);
   }
-  expect(backup.world.log.progress).toMatchObject({ state: 'idle', objection: 'keys' });
+  expect(backup.world.log.progress).toMatchObject({ state: 'idle', objection: 'keys', mayStorePlain: false });
   expect(backup.world.log.progress?.fault).toMatch(/object-store-key-file/);
 
   backup.policy = { ...SURE, encryption: 'no' };
   await backup.save(started);
+  expect(backup.world.log.progress?.mayStorePlain).toBe(true);
   backup.policy = { ...SURE, encryption: 'yes' };
   await backup.world.until('the objection', started, () => backup.world.log.progress?.objection === 'keys');
   const before = backup.names;

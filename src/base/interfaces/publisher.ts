@@ -62,6 +62,8 @@ export interface SnapshotterProgress {
   readonly restorableIndex?: number | undefined;
   /** True if the snapshotter has stored or found encrypted objects. */
   readonly isEncrypted?: boolean;
+  /** True if the snapshotter has no keys, and has not heard that it needs some. */
+  readonly mayStorePlain?: boolean;
   readonly objection?: Objection | undefined;
 }
 

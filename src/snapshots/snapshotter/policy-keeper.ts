@@ -162,6 +162,7 @@ export class PolicyKeeper {
       ...progress,
       ...(this.lacksKeys && { fault: LACKS_KEYS }),
       ...(isEncrypted && { isEncrypted }),
+      mayStorePlain: this.#isKeyless && !this.lacksKeys,
       objection: this.#objection,
     };
   }

@@ -3,6 +3,7 @@
 import { must } from '../../../base/assert.ts';
 import {
   assignSetting,
+  BACKUP_SETTING_NAMES,
   IMPLIED_SETTINGS,
   isBackupSetting,
   isReplicatedSettingValue,
@@ -24,7 +25,7 @@ import { Errors } from '../../../commands/errors.ts';
 import { hasKeysIn } from '../../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK } from '../../../commands/record-clock.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
-import type { Stamp } from '../../../commands/stamps.ts';
+import { lineName, type Stamp, type Stamps } from '../../../commands/stamps.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { onceOf } from '../../once/machine/records.ts';
@@ -190,6 +191,17 @@ function becomeStandby(context: CommandContext): string | undefined {
 const takes = (own: ReplicatedSettings, name: string, value: SettingValue): boolean =>
   !isBackupSetting(name) || (name === 'backup-encryption' && value === YES && own[name] === UNDECIDED);
 
+const isOfBackup = ({ kind, name }: Stamp): boolean =>
+  BACKUP_SETTING_NAMES.some(
+    (setting) => (kind === 'setting' && name === setting) || (kind === 'line' && name === lineName('setting', setting)),
+  );
+
+/** Takes the primary's stamps, except those of the backup's settings: they would make the standby's own edits late. */
+function adoptStamps(stamps: Stamps, sent: readonly Stamp[], areAll: boolean): void {
+  const kept = areAll ? [...stamps].filter(isOfBackup) : [];
+  stamps.adopt([...kept, ...sent.filter((stamp) => !isOfBackup(stamp))], areAll);
+}
+
 /**
  * Syntax: steps json | FOLLOW json [FLUSH] | PROBLEM text; in a step also USERS ALL|SOME (name rules)…, SETTINGS
  * (name value)…, DEFINITIONS (name text)…, STAMPS ALL|SOME json and IDS …. Only nodes write these, so their form is not
@@ -207,7 +219,7 @@ function step(context: CommandContext): string | undefined {
   else if (args.is(2, 'STAGED')) return applyStaged(context, args.view(3));
   else if (args.is(2, 'INSTALL')) installStaged(context);
   else if (args.is(2, 'USERS')) must(users, 'the machine has users').adopt(pairsFrom(args, 4), args.is(3, 'ALL'));
-  else if (args.is(2, 'STAMPS')) context.stamps.adopt(JSON.parse(args.latin1(4)) as Stamp[], args.is(3, 'ALL'));
+  else if (args.is(2, 'STAMPS')) adoptStamps(context.stamps, JSON.parse(args.latin1(4)) as Stamp[], args.is(3, 'ALL'));
   else if (args.is(2, 'DEFINITIONS') && !old.standbyTakesNoDefinitions)
     for (const [name, text] of pairsFrom(args, 3)) context.parts.get(DEFINITIONS).put(name, text || undefined);
   else if (args.is(2, 'SETTINGS')) {

@@ -5,9 +5,11 @@
 // - The old state is given up only for a whole copy, or when memory would not hold both. Only the leader judges that,
 //   and a step tells the other members.
 // - Commands that would change the old state wait here, and are logged in the step that installs the copy.
+// - No key of a first copy is logged while a snapshotter has yet to hear that the primary's backup is encrypted.
 import { OperationalError } from '../../../base/errors.ts';
 import type { Job } from '../../../base/job.ts';
 import { MiB, RECORD_BYTES_MAX } from '../../../base/limits.ts';
+import { YES } from '../../../base/replicated-settings.ts';
 import { Args } from '../../../resp/args.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import { parseMultibulk } from '../../../resp/multibulk.ts';
@@ -23,13 +25,14 @@ import type { StandbyStep } from '../machine/cluster-role.ts';
 import { nameOf, type OtherCluster, type Position } from '../machine/state.ts';
 import { allowSilence, pagesOf } from './remote.ts';
 
-type Host = JobHost & Pick<ServerHost, 'ceiling'>;
+type Host = JobHost & Pick<ServerHost, 'ceiling' | 'snapshots'>;
 
 /** Pages that are asked for at once, so that a long round trip does not limit the speed. */
 const PAGES_AHEAD = 8;
 /** Memory of deleted data above which a copy waits, so that a node never needs room for both. */
 const UNFREED_BYTES_MAX = 64 * MiB;
 const UNFREED_POLL_MS = 20;
+const SNAPSHOTTERS_POLL_MS = 100;
 /** Longest wait for room in the log. The primary gives a copy up after five idle minutes. */
 const ROOM_WAIT_MS = 240_000;
 const ROOM_POLL_MS = 100;
@@ -78,6 +81,8 @@ export function* loadFullCopy(server: Host, link: CopyLink): Job {
   } else {
     log.warn({ primary }, 'loading a full copy of the primary; keys are not served meanwhile');
     yield* link.step({ kind: 'copy', slots }, first!.commands);
+    while (engine.machine.settings['backup-encryption'] === YES && server.snapshots.mayStorePlain)
+      yield* sleep(server, SNAPSHOTTERS_POLL_MS);
   }
   while (engine.machine.keyspace.pendingFreeBytes > UNFREED_BYTES_MAX) yield* sleep(server, UNFREED_POLL_MS);
   while (link.position === undefined) yield* link.apply([yield* pages.next()]);

@@ -30,7 +30,7 @@ import { type CopyLink, loadFullCopy, shortageText } from './full-copy.ts';
 import { mismatchWith, ownCluster } from './own-cluster.ts';
 import { pagesOf, Refusal, reportOf, send, withAnyNode, withNode } from './remote.ts';
 
-type Host = JobHost & Pick<ServerHost, 'ceiling' | 'group'>;
+type Host = JobHost & Pick<ServerHost, 'ceiling' | 'group' | 'snapshots'>;
 
 /** Pause after a page without changes. */
 const IDLE_MS = 20;

@@ -40,6 +40,7 @@ type Host = Pick<
   | 'resumeSoon'
   | 'sessions'
   | 'topology'
+  | 'snapshots'
 >;
 
 const ASK_MS_MAX = 2000;
