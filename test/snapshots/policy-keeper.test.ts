@@ -169,7 +169,7 @@ test.each([
   },
 );
 
-test("of the members' policies the strictest counts, and of their encryptions only those that are sure", () => {
+test("the strictest of the members' policies counts, and only the encryptions that are sure", () => {
   const policies: BackupPolicy[] = [
     { encryption: 'no', isSure: true, retentionSeconds: 10 },
     { encryption: 'auto', isSure: true, retentionSeconds: UNDECIDED },

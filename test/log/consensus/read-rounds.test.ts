@@ -108,7 +108,7 @@ test('a follower answers a round while its disk hangs, and tells its engine noth
   expect([node.store.stalledWrites, node.reported]).toEqual([1, []]);
 });
 
-test("of three voters, a follower's request confirms its own read, but none of the leader's", () => {
+test("a follower's request confirms its own read among three voters, but none of the leader's", () => {
   const node = leader();
   read(node, 1);
   node.arrive(MessageType.readIndex, 3, { term: 1, context: 9 });
@@ -116,7 +116,7 @@ test("of three voters, a follower's request confirms its own read, but none of t
   expect([confirmed(node), asked(node)]).toEqual([[], [2]]);
 });
 
-test("of five voters, a follower's request needs a round", () => {
+test("a follower's request needs a round among five voters", () => {
   const node = leader([2, 3, 4, 5]);
   node.arrive(MessageType.readIndex, 5, { term: 1, context: 9 });
   expect(node.sentOf(MessageType.readIndexResponse)).toEqual([]);

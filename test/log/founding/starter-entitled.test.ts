@@ -24,7 +24,7 @@ describe('[replaces-by-right] restore-to-moment', () => {
     { former: 'old' },
     { replaced: ['old'] },
     { answers: { n3: emptyAnswer('n3', { order: ORDER.text, mayReplace: ['old'] }) } },
-  ])('one founder with a directory or with replaces-cluster is enough (%#)', (more) => {
+  ])('needs only one founder with a directory or with replaces-cluster (%#)', (more) => {
     expect(outcomeOf({ ...script, ...more })).toMatchObject({ replaces: 'old' });
   });
 });

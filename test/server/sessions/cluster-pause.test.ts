@@ -233,7 +233,7 @@ describe('a pause', () => {
     expect([askOnce(node, 'PING'), worker.take()]).toEqual(['+PONG\r\n', '$1\r\nx\r\n']);
   });
 
-  test('of all commands stalls reads, and lets an operator log in and end it', () => {
+  test('stalls reads with ALL, and lets an operator log in and end it', () => {
     const node = ManualNode.leader('--requirepass', 'x');
     const reader = node.connect();
     ask(node, reader, 'AUTH x');
