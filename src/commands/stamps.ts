@@ -44,7 +44,7 @@ export interface Stamp {
   readonly isDeleted: boolean;
   /** The change came from another shard, and no client has made it here yet. */
   readonly isTaken: boolean;
-  /** Id of a line's last edit. */
+  /** Id and value of a line's last edit, with a space between them. */
   readonly edit?: string | undefined;
 }
 

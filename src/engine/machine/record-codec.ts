@@ -230,7 +230,7 @@ export function putPasswordHash(builder: RecordBuilder, hash: string): void {
 export interface LineEdit {
   /** Log time of the member's start before the edit. */
   readonly sinceMs: number;
-  /** Ids of the member's edits of this line that may be in the log. The last one is this edit's. */
+  /** Ids of the edits of this line that the member has had, or may have logged. The last one is this edit's. */
   readonly ids: readonly string[];
 }
 

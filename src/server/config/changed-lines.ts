@@ -15,7 +15,7 @@ import { errorText, OperationalError } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
 import { REPLICATED_SETTING_NAMES, settingNamesAt, type SettingList } from '../../base/replicated-settings.ts';
 import { lineName } from '../../commands/stamps.ts';
-import { heedsLine } from '../../engine/machine/line-edits.ts';
+import { heedsLine, lastEditOf } from '../../engine/machine/line-edits.ts';
 import { putLineEdits, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import { hasLineEdits } from '../../old/settings.ts';
 import type { ServerHost } from '../host.ts';
@@ -117,6 +117,7 @@ export class ChangedLines implements Service, LineKeeper {
     }
     if (this.#record === 'applied') this.#settle(this.#start.logMs);
     if (!engine.isBehind) this.#forgetAgreed();
+    this.#noteHadEdits();
     if (this.#note !== this.#saved) this.#save();
     if (this.#record === 'sent' || nowMs < this.#resendMs || this.#edited.length === 0) return;
     const lacksItems = this.#server.services.some((service) => service.lacksSharedItems?.() === true);
@@ -124,6 +125,8 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   #editProtectingLines(): void {
+    // The restored log may end with an edit to the same value, which must not make these late.
+    this.#noteHadEdits();
     const { engine, options } = this.#server;
     const lines = { ...this.#note.lines };
     for (const [name, value] of options.config.givenSettings) {
@@ -133,10 +136,23 @@ export class ChangedLines implements Service, LineKeeper {
     this.#note = { ...this.#note, lines };
   }
 
+  /** Notes the edits in the log that this node's lines have caught up with. */
+  #noteHadEdits(): void {
+    for (const [name, { value, sinceMs, edits }] of Object.entries(this.#note.lines)) {
+      const last = lastEditOf(this.#server.engine.machine.stamps, name);
+      if (edits !== undefined || last?.value !== String(value) || last.timeMs > sinceMs) continue;
+      if (this.#note.had?.[name] !== last.id)
+        this.#note = { ...this.#note, had: { ...this.#note.had, [name]: last.id } };
+    }
+  }
+
   #send(startedMs: number): void {
     const edited = this.#edited;
     const settings = edited.map(({ name, value }) => [name, value] as const);
-    const edits = edited.map(({ sinceMs, edits: ids }) => ({ sinceMs, ids }));
+    const edits = edited.map(({ name, sinceMs, edits: ids }) => {
+      const had = this.#note.had?.[lineOf(name)];
+      return { sinceMs, ids: had === undefined ? ids : [had, ...ids] };
+    });
     this.#record = 'sent';
     this.#server.engine.submitInternal(
       RecordKind.setting,
@@ -163,10 +179,10 @@ export class ChangedLines implements Service, LineKeeper {
     const differing = new Set(options.config.overruled().map(({ directive }) => directive));
     const lines = { ...this.#note.lines };
     for (const { name, value, edits } of this.#edited) {
-      const last = stamps.find('line', lineOf(name));
+      const last = lastEditOf(stamps, lineOf(name));
       const isOverruled = differing.has(name) && heedsLine(role, name);
       lines[lineOf(name)] = { value, sinceMs: Math.max(startedMs, last?.timeMs ?? 0), isOverruled };
-      if (last?.edit === edits.at(-1) && !differing.has(name))
+      if (last?.id === edits.at(-1) && !differing.has(name))
         log.info({ directive: name }, 'a changed line of the configuration now applies to all nodes');
     }
     this.#note = { ...this.#note, lines };

@@ -1,6 +1,6 @@
 // Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
 // it changes. It is the file `lines.json` in the data directory:
-//   {cluster, version, sinceMs, lines: {"setting maxmemory": {value, sinceMs, edits?, former?, isOverruled?}}}
+//   {cluster, version, sinceMs, lines: {"setting maxmemory": {value, sinceMs, edits?, former?, isOverruled?}}, had?}
 // A line's name is the kind and the name of its item (src/commands/stamps.ts).
 //
 // Valid: the fields have their types. A note of another cluster counts as none.
@@ -35,6 +35,11 @@ export interface Note {
   /** Log time of the node's last start, for lines that are added. */
   readonly sinceMs: number;
   readonly lines: Readonly<Record<string, NotedLine>>;
+  /**
+   * Id of the last edit in the log whose value this node's line has had, by the name of the line. It outlasts the line,
+   * so that a return to that value counts as a new edit.
+   */
+  readonly had?: Readonly<Record<string, string>>;
 }
 
 const linesOf = (lines: Lines, noted: (name: string, value: LineValue) => NotedLine): Note['lines'] =>
@@ -89,9 +94,10 @@ export function parseNote(text: string): Note {
 }
 
 function isNote(value: unknown): value is Note {
-  const { cluster, version, sinceMs, lines } = Object(value) as Record<string, unknown>;
+  const { cluster, version, sinceMs, lines, had = {} } = Object(value) as Record<string, unknown>;
   const hasLines = isRecord(lines) && Object.values(lines).every(isNotedLine);
-  return typeof cluster === 'string' && isCount(version) && isCount(sinceMs) && hasLines;
+  const hasIds = isRecord(had) && Object.values(had).every((id) => typeof id === 'string');
+  return typeof cluster === 'string' && isCount(version) && isCount(sinceMs) && hasLines && hasIds;
 }
 
 function isNotedLine(line: unknown): line is NotedLine {

@@ -154,6 +154,7 @@ test('a rolling restart with the same edit changes the setting once, and so does
 
 /** Returns a line's value that differs from the setting's default. */
 function otherValue(name: ReplicatedSettingName): string {
+  if (name === 'memcached-database') return '3';
   const { defaultValue, format, parse, expected } = directive(name);
   const usual = format(defaultValue);
   const keywords = /^one of (.*)/.exec(expected)?.[1]!.split(', ') ?? [];
@@ -282,6 +283,40 @@ test("a node that has started since the other member's edit is not late", () => 
   expect(members.maxmemory).toBe(300);
 });
 
+test('an edit that only repeats the last one is late, whenever its node has started', () => {
+  const members = new Members('maxmemory 100');
+  for (const id of [1, 2]) members.restart(id, 'maxmemory 200');
+  members.restart(3);
+  members.set('maxmemory', '7');
+  members.restart(3, 'maxmemory 200');
+  expect([members.maxmemory, members.alerts]).toEqual([7, [expect.stringMatching(/of n3 .* is 7, not 200$/)]]);
+  for (const value of [300, 200]) {
+    for (const id of [3, 2, 1]) members.restart(id, `maxmemory ${value}`);
+    expect([members.maxmemory, members.alerts]).toEqual([value, []]);
+  }
+});
+
+test.each<[string, (members: Members) => unknown]>([
+  ['rewritten', (members) => members.rewrite(2)],
+  ['removed', (members) => members.restart(2, '')],
+])('a node that has had the last edit can make it again, after its line was %s', (_, leave) => {
+  const members = new Members('maxmemory 100');
+  for (const id of [1, 2, 3]) members.restart(id, 'maxmemory 200');
+  members.set('maxmemory', '7');
+  leave(members);
+  members.restart(2, 'maxmemory 200');
+  expect([members.maxmemory, members.alerts]).toEqual([200, []]);
+});
+
+test("after a restore, a longer retention counts although it repeats the line's last edit", () => {
+  const members = new Members('');
+  members.restart(2, 'snapshot-retention 0');
+  members.set('snapshot-retention', '7200');
+  Object.assign(members, { clusterId: 'restored', isRestored: true });
+  members.restart(1, 'snapshot-retention 0');
+  expect(members.node(3).machine.settings['snapshot-retention']).toBe(0);
+});
+
 test('after all have started together with an edit, any one can make the next', () => {
   const members = new Members('maxmemory 100');
   for (const id of [1, 2, 3]) members.start(id, 'maxmemory 200');
@@ -369,6 +404,34 @@ test('a record that gets no answer is sent again, and counts once', () => {
   expect([members.maxmemory, members.entries]).toEqual([7, entries + 1]);
 });
 
+test.each([
+  ['a pause', ['CUTOVER BEGIN one 60000']],
+  ['a cut-over', ['CUTOVER BEGIN one 60000', 'CUTOVER FINISH one new:6379']],
+])('an edit takes effect in spite of %s', (_, orders) => {
+  const members = new Members('maxmemory 100');
+  for (const order of orders) members.run('HOLDFAST', ...order.split(' '));
+  const { pause, role } = members.node(3).machine;
+  expect(pause.present ?? role.writeRefusal).toBeDefined();
+  members.restart(1, 'maxmemory 200');
+  expect([members.maxmemory, members.alerts, members.warnings]).toEqual([200, [], []]);
+});
+
+test.each([false, true])('an edit that is refused takes effect later; with a restart in between: %s', (restarts) => {
+  const members = new Members('maxmemory 100');
+  members.start(1, 'maxmemory 200');
+  members.lead(1);
+  const node = members.node(1);
+  for (let left = 3; left > 0; left--) {
+    node.engine.giveUpWrites('CLUSTERDOWN');
+    node.outbox.length = 0;
+    members.pass(2100);
+  }
+  expect([members.maxmemory, members.warnings[0]]).toEqual([100, expect.stringContaining('will retry')]);
+  if (restarts) members.restart(1);
+  else members.commit(1);
+  expect([members.maxmemory, members.alerts]).toEqual([200, []]);
+});
+
 test.each([0, 1, 2, 3])('CONFIG REWRITE is no edit, with a crash after %i of its writes', (writes) => {
   const members = new Members('maxmemory 100');
   members.set('maxmemory', '200');
@@ -453,6 +516,10 @@ test("a node waits for the other shards' changes, and is late after an edit ther
   b.pass(5000);
   b.commit(1);
   expect([b.maxmemory, b.alerts.length]).toEqual([100, 1]);
+  b.lacksSharedItems = false;
+  b.restart(2);
+  b.restart(2, 'maxmemory 200');
+  expect([b.maxmemory, b.alerts.length]).toEqual([100, 2]);
 });
 
 test('a snapshot keeps the last edit of each line', () => {

@@ -54,8 +54,8 @@ export function itemNames(
 }
 
 /**
- * Returns a user's rules, a library's source, a setting's value, a definition, or the id of a line's last edit; undefined
- * if there is no such item.
+ * Returns a user's rules, a library's source, a setting's value, a definition, or a line's last edit; undefined if
+ * there is no such item.
  */
 export function itemText(state: ItemState, kind: ItemKind, name: string): string | undefined {
   const { users, scripting, settings, version } = state;
