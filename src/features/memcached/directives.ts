@@ -3,13 +3,15 @@ import { DATABASES_MAX } from '../../base/limits.ts';
 import { type DirectiveRules, int, memory, text, type ValuesOf } from '../../server/config/config-kinds.ts';
 import { type CoreValues, peerPortOf } from '../../server/config/core-directives.ts';
 
+const DEFAULT_DATABASE = 15;
+
 export const memcachedDirectives = {
   'memcached-port': int(0, 0, 65535, {
     group: 'clients',
     scope: 'compared',
     docs: 'A port for clients that speak memcached, usually 11211; 0: none. Equally far from port on every node.',
   }),
-  'memcached-database': int(15, 0, DATABASES_MAX - 1, {
+  'memcached-database': int(DEFAULT_DATABASE, 0, DATABASES_MAX - 1, {
     group: 'clients',
     scope: 'replicated',
     runtime: true,
@@ -35,17 +37,18 @@ export const memcachedDirectives = {
 export const memcachedRules: DirectiveRules<CoreValues & ValuesOf<typeof memcachedDirectives> & { shard: string }> = {
   *mistakes(values) {
     const { 'memcached-port': port, 'memcached-database': database, databases } = values;
+    // Without a port, the value still reaches the members that have one. Only the default may be too high then.
+    if (database >= databases && (port !== 0 || database !== DEFAULT_DATABASE))
+      yield {
+        directive: 'memcached-database',
+        problem: `${database} does not exist: expected less than databases (${databases})`,
+      };
     if (port === 0) return;
     const others = [values.port, values['tls-port'], values['sentinel-port'], values['http-port'], peerPortOf(values)];
     if (others.includes(port))
       yield {
         directive: 'memcached-port',
         problem: `${port} is also port, tls-port, sentinel-port, http-port or peer-port`,
-      };
-    if (database >= databases)
-      yield {
-        directive: 'memcached-database',
-        problem: `${database} does not exist: expected less than databases (${databases})`,
       };
     if (values.shard !== '')
       yield {

@@ -26,8 +26,8 @@ import { jsonCodec, NOTHING, type Topic } from '../peer-topics.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'snapshots'>;
 
-/** Values as the machine has them. */
-type Wishes = Readonly<Partial<Record<JointSettingName, number | undefined>>>;
+/** Values as the machine has them. `hasCache` is YES on a member with a `memcached-port`. */
+type Wishes = Readonly<Partial<Record<JointSettingName | 'hasCache', number | undefined>>>;
 
 /** Question to the members, with the machine version and the time at which it was asked. */
 interface Round {
@@ -148,29 +148,29 @@ export class JointSettings {
     const { config } = this.#server.options;
     const { values } = config;
     const ofKeys = values['object-store-key-file'] === '' ? undefined : YES;
-    const hasCache = values['memcached-port'] !== 0;
-    const wish = (name: Exclude<JointSettingName, 'backup-encryption'>, isInUse: boolean): number | undefined =>
-      isInUse || config.isGiven(name) ? Number(values[name]) : undefined;
+    const hasRetention = values['object-store'] !== '' || config.isGiven('snapshot-retention');
     return {
-      'snapshot-retention': wish('snapshot-retention', values['object-store'] !== ''),
+      'snapshot-retention': hasRetention ? values['snapshot-retention'] : undefined,
       'backup-encryption': { yes: YES, no: NO, auto: ofKeys }[values['backup-encryption']],
-      'memcached-database': wish('memcached-database', hasCache),
-      'memcached-maxmemory': wish('memcached-maxmemory', hasCache),
-      'cluster-enabled': wish('cluster-enabled', true),
+      'memcached-database': values['memcached-database'],
+      'memcached-maxmemory': values['memcached-maxmemory'],
+      'cluster-enabled': Number(values['cluster-enabled']),
+      hasCache: values['memcached-port'] === 0 ? NO : YES,
     };
   }
 
   /** Returns the value that the members' wishes come to; undefined: it cannot be decided, or not yet. */
   #agreed(name: JointSettingName): number | undefined {
-    const { options, snapshots } = this.#server;
+    const { snapshots } = this.#server;
     const all = [this.#ownWishes, ...(this.#round?.outcome?.answers.values() ?? [])];
-    const wishes = all.flatMap((one) => one[name] ?? []);
+    // Members that serve a cache know where its items are, so the others count only if none does.
+    const caches = name.startsWith('memcached-') ? all.filter(({ hasCache }) => hasCache === YES) : [];
+    const wishes = (caches.length > 0 ? caches : all).flatMap((one) => one[name] ?? []);
     if (name === 'backup-encryption' && (wishes.includes(YES) || (wishes.length === 0 && snapshots.isEncrypted)))
       return YES;
     if (!this.#haveAllAnswered) return undefined;
     if (name === 'backup-encryption') return wishes[0];
     if (name === 'snapshot-retention') return longestRetention(wishes);
-    // A member that comes later with an odd line must not decide alone, so these get their default.
-    return commonest(wishes) ?? Number(options.config.values[name]);
+    return commonest(wishes);
   }
 }

@@ -120,7 +120,7 @@ test('encrypted objects in the store turn encryption on', () => {
 });
 
 test('the odd member follows the others in memcached-database, memcached-maxmemory and cluster-enabled', () => {
-  const others = { 'memcached-database': 3, 'memcached-maxmemory': 1e6, 'cluster-enabled': YES };
+  const others = { 'memcached-database': 3, 'memcached-maxmemory': 1e6, 'cluster-enabled': YES, hasCache: YES };
   const node = older([others, others], ...CACHE);
   expect(valueOf(node, 'memcached-database')).toBe('15');
   upgrade(node);
@@ -134,14 +134,20 @@ test('the odd member follows the others in memcached-database, memcached-maxmemo
   expect(ask(node, 'CONFIG SET cluster-enabled no') + ask(node, 'SELECT 1')).toBe('+OK\r\n+OK\r\n');
 });
 
-test('members without a cache have no say in its database', () => {
-  expect(valueOf(upgrade(older([{ 'memcached-database': 3 }, {}])), 'memcached-database')).toBe('3');
+test('members without a cache have a say in its settings only if no member has one', () => {
+  const odd = { 'memcached-database': 3, 'memcached-maxmemory': 1e6 };
+  const usual = { 'memcached-database': 15, 'memcached-maxmemory': 0 };
+  expect(upgrade(older([odd, usual])).machine.settings).toMatchObject(usual);
+  expect(upgrade(older([odd, odd])).machine.settings).toMatchObject(odd);
+  expect(upgrade(older([odd, odd], ...CACHE)).machine.settings).toMatchObject(usual);
+  expect(upgrade(older([{ ...odd, hasCache: YES }, usual])).machine.settings).toMatchObject(odd);
 });
 
 test('CONFIG SET checks a replicated value against the other directives', () => {
   const node = ManualNode.leader(...CACHE);
   expect(ask(node, 'CONFIG SET snapshot-retention 30')).toMatch(/less than snapshot-interval/);
   expect(ask(node, 'CONFIG SET memcached-database 16')).toMatch(/does not exist/);
+  expect(ask(ManualNode.leader(), 'CONFIG SET memcached-database 16')).toMatch(/does not exist/);
 });
 
 test("no running part of a node reads a joint setting from the node's own values", () => {
