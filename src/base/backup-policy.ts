@@ -14,6 +14,8 @@ export interface BackupPolicy {
   readonly encryption: BackupEncryption;
   /** False while the node has yet to learn whether the cluster encrypts. */
   readonly isSure: boolean;
+  /** Last entry that the encryption takes into account. Absent if the node applies no more. */
+  readonly appliedIndex?: number | undefined;
 }
 
 /** Reasons for which a snapshotter does not follow the policy: it has no keys, or its own retention is longer. */
@@ -47,13 +49,14 @@ export function strictestPolicy(policies: readonly BackupPolicy[]): BackupPolicy
     longestSeconds: longestRetention(policies.map(({ longestSeconds }) => longestSeconds)),
     encryption,
     isSure,
+    appliedIndex: counted.flatMap(({ appliedIndex }) => appliedIndex ?? []).toSorted((a, b) => b - a)[0],
   };
 }
 
 /** Returns undefined for a value of another form. */
 export function backupPolicyFrom(value: unknown): BackupPolicy | undefined {
   if (!isRecord(value)) return undefined;
-  const { retentionSeconds, longestSeconds, isSure } = value;
+  const { retentionSeconds, longestSeconds, isSure, appliedIndex } = value;
   const encryption = ENCRYPTIONS.find((one) => one === value['encryption']);
   if (encryption === undefined) return undefined;
   return {
@@ -61,5 +64,6 @@ export function backupPolicyFrom(value: unknown): BackupPolicy | undefined {
     longestSeconds: isCount(longestSeconds) ? longestSeconds : undefined,
     encryption,
     isSure: isSure === true,
+    appliedIndex: isCount(appliedIndex) ? appliedIndex : undefined,
   };
 }

@@ -121,6 +121,29 @@ test('without keys it stores nothing while the cluster encrypts or may do so, an
   await backup.world.stop(started);
 });
 
+test.each([undefined, `${KEY_LINE}plain\n`])(
+  'entries behind a change of the encryption wait for a node that has applied it; key file: %j',
+  async (keyFile) => {
+    const backup = new Backup({ ...SURE, encryption: 'no', appliedIndex: 0 });
+    const { log, store } = backup.world;
+    await backup.pass();
+    backup.policy = { ...SURE, encryption: 'no', appliedIndex: log.lastIndex };
+    const started = backup.start({}, keyFile);
+    await backup.save(started);
+    const before = backup.names;
+    log.run(0, ['SET', 'backup-encryption', 'yes']);
+    await backup.pass();
+    expect(backup.names).toEqual(before);
+
+    backup.policy = { ...SURE, encryption: 'yes', appliedIndex: log.lastIndex };
+    await backup.pass();
+    const added = backup.names.filter((name) => !before.includes(name));
+    expect(added.length > 0).toBe(keyFile !== undefined);
+    for (const name of added) expect(await isEncryptedObject(store, name)).toBe(true);
+    await backup.world.stop(started);
+  },
+);
+
 test.each([undefined, 'silent', SURE] as const)(
   'without keys it adds nothing to encrypted objects: %j',
   async (policy) => {

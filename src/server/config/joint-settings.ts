@@ -76,14 +76,15 @@ export class JointSettings {
       ...(isCurrent && { retentionSeconds }),
       ...(hasLongest && { longestSeconds }),
       encryption: NO_OR_YES[encryption] ?? NO_OR_YES[this.#agreed('backup-encryption') ?? UNDECIDED] ?? 'auto',
-      isSure: !this.#isReplaying && (encryption !== UNDECIDED || this.#hasHeardOthers),
+      isSure: !(engine.lacksState && this.#isApplying) && (encryption !== UNDECIDED || this.#hasHeardOthers),
+      ...(this.#isApplying && { appliedIndex: engine.machine.appliedIndex }),
     };
   }
 
   /** A node that has dropped out, or is halted at a poison record, learns no more. Its log must still be archived. */
-  get #isReplaying(): boolean {
+  get #isApplying(): boolean {
     const { engine, group } = this.#server;
-    return engine.lacksState && !engine.isOut && !group.poison.isStopped;
+    return !engine.isOut && !group.poison.isStopped;
   }
 
   /** A new shard has the settings of the running ones only once it has their origin. */

@@ -18,6 +18,7 @@ import { segmentKey } from '../archive/catalog.ts';
 import { type ArchivedSegment, damageOf, openSegment } from '../archive/stored-segment.ts';
 import { encodeSegment, segmentBytes } from '../format/archive-segments.ts';
 import { isStoreTrouble, type ChangeSignal, type Retries } from './change-signal.ts';
+import type { PolicyKeeper } from './policy-keeper.ts';
 
 export interface ArchiverOptions {
   readonly clusterId: string;
@@ -29,6 +30,7 @@ export interface ArchiverOptions {
   readonly intervalMs: number;
   /** Keys of damaged segments. Storing a segment again removes its key. */
   readonly damaged: Set<string>;
+  readonly policy?: Pick<PolicyKeeper, 'awaitPolicyFor'> | undefined;
 }
 
 export class Archiver {
@@ -124,7 +126,7 @@ export class Archiver {
   }
 
   async #storeSegment(): Promise<void> {
-    const { clusterId, store, retries, signal, logger } = this.#options;
+    const { clusterId, store, retries, signal, logger, policy } = this.#options;
     const entries = (this.#storing = this.unstored);
     const sinceMs = this.#fillingSinceMs;
     this.#filling.truncate(0);
@@ -132,6 +134,7 @@ export class Archiver {
     const [firstIndex, lastIndex] = [this.#lastIndex + 1, this.#lastIndex + entries.length];
     const segment = { key: segmentKey(clusterId, firstIndex, lastIndex), firstIndex, lastIndex };
     const bytes = segmentBytes(entries);
+    if (policy !== undefined) await policy.awaitPolicyFor(entries, signal);
     let begunMs = sinceMs;
     await retries.run(`archiving log entries ${firstIndex} to ${lastIndex}`, () => {
       begunMs = this.#nowMs;

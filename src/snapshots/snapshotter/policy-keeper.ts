@@ -7,8 +7,10 @@
 // - Without keys, nothing is stored while the cluster says `yes`, or while the backup has encrypted objects and the
 //   cluster does not say `no`. If no node answers, only a backup with unencrypted objects is continued.
 // - With keys, an object is stored unencrypted only if both the cluster and the key file allow it.
+// - No entry is archived unencrypted by a policy that an entry up to it may have changed.
 // - A node's own folder is no backup, and lies beside the node's log. It needs no keys.
 import { type BackupEncryption, type BackupPolicy, keptSeconds, type Objection } from '../../base/backup-policy.ts';
+import { entryIndex } from '../../base/entry.ts';
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
@@ -38,12 +40,22 @@ const LACKS_KEYS =
 /** Policy of nodes of release 0.17.1, which name none. */
 const UNNAMED: BackupPolicy = { encryption: 'auto', isSure: true };
 
+/**
+ * Returns whether an entry may change the encryption. Every kind of record that can has the setting's name as text. A
+ * client's data with that name cost only a short wait.
+ */
+const namesEncryption = ({ buffer, byteOffset, length }: Uint8Array): boolean =>
+  Buffer.from(buffer, byteOffset, length).includes('backup-encryption');
+
 export class PolicyKeeper {
   readonly #options: PolicyKeeperOptions;
   /** Policy in the last orders; undefined: no node answers. */
   #policy: BackupPolicy | undefined;
   /** Last encryption that a node was sure of. It stays while the nodes restart. */
   #encryption: BackupEncryption | undefined;
+  /** Last entry that this encryption takes into account; undefined: no node has named one. */
+  #appliedIndex: number | undefined;
+  #isNodeStopping = false;
   #stored: StoredEncryption | undefined;
   #hasStoredEncrypted = false;
   #logged: Objection | undefined;
@@ -70,6 +82,7 @@ export class PolicyKeeper {
 
   /** Takes the encryption from the node beside this snapshotter, which no longer accepts connections during its stop. */
   follow(encryption: BackupEncryption): void {
+    this.#isNodeStopping = true;
     if (this.#encryption === undefined || encryption === 'yes') this.#encryption = encryption;
   }
 
@@ -109,6 +122,14 @@ export class PolicyKeeper {
 
   #demandKeys(): void {
     if (this.lacksKeys) throw new OperationalError('ENCRYPTION_KEY', LACKS_KEYS);
+  }
+
+  /** Waits until a node has said whether these entries may be stored unencrypted. Its orders lag behind the log. */
+  async awaitPolicyFor(entries: readonly Uint8Array[], signal: ChangeSignal): Promise<void> {
+    const isAhead = (entry: Uint8Array): boolean =>
+      !this.encrypts && !this.#isNodeStopping && entryIndex(entry) > (this.#appliedIndex ?? Infinity);
+    const last = this.#options.isOwnStore ? undefined : entries.findLast((one) => isAhead(one) && namesEncryption(one));
+    while (last !== undefined && isAhead(last)) await signal.sleep(POLL_MS);
   }
 
   /** Returns the store with puts that follow the policy. */
@@ -170,7 +191,10 @@ export class PolicyKeeper {
   #take(policy: BackupPolicy | undefined): void {
     const { logger, lineSeconds } = this.#options;
     this.#policy = policy;
-    if (policy?.isSure === true) this.#encryption = policy.encryption;
+    if (policy?.isSure === true) {
+      this.#encryption = policy.encryption;
+      this.#appliedIndex = policy.appliedIndex;
+    }
     const objection = this.#objection;
     if (objection === this.#logged) return;
     this.#logged = objection;

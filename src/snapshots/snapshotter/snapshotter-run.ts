@@ -276,6 +276,7 @@ export class SnapshotterRun {
         logger,
         intervalMs: rules.archiveIntervalMs,
         damaged: this.#memory.damaged,
+        policy: this.#options.policy,
       },
       chain.segments,
       place.index,

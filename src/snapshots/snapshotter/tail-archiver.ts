@@ -177,7 +177,7 @@ export class TailArchiver {
 
   /** Finds the end of the archive and stores the log behind it. Only the first attempt lists just the newest objects. */
   async #continueArchive(isFirst: boolean): Promise<void> {
-    const { store, clusterId, logger, rules } = this.#options;
+    const { store, clusterId, logger, policy, rules } = this.#options;
     const { damaged, publishedIndex, entries: held } = this.#work;
     const { signal, retries, feed } = must(this.#attempt);
     const catalog = await retries.run('listing the object store', () =>
@@ -188,7 +188,7 @@ export class TailArchiver {
     const { segments } = segmentChain(sound, snapshot.index);
     const intervalMs = rules.archiveIntervalMs;
     const archiver = new Archiver(
-      { clusterId, store, signal, retries, logger, intervalMs, damaged },
+      { clusterId, store, signal, retries, logger, intervalMs, damaged, policy },
       segments,
       snapshot.index,
     );

@@ -62,7 +62,8 @@ test.each([
   const node = older([{ 'snapshot-retention': second }, { 'snapshot-retention': third }], ...STORE);
   expect(policyOf(node)).toMatchObject({ retentionSeconds: UNDECIDED, longestSeconds: longest });
   expect(valueOf(upgrade(node), 'snapshot-retention')).toBe(String(longest));
-  expect(policyOf(node)).toEqual({ retentionSeconds: longest, encryption: 'auto', isSure: true });
+  const { appliedIndex } = node.machine;
+  expect(policyOf(node)).toEqual({ retentionSeconds: longest, encryption: 'auto', isSure: true, appliedIndex });
   expect(reloaded(node.machine).settings['snapshot-retention']).toBe(longest);
 });
 
