@@ -67,6 +67,8 @@ export interface AskOptions {
   readonly to?: readonly number[] | undefined;
   /** Longest wait. A wait below ANSWER_MS_MAX that runs out has no effect on later questions. */
   readonly waitMs?: number;
+  /** True if witnesses are asked too. Those of 0.17.1 stay silent. */
+  readonly withWitnesses?: boolean;
 }
 
 interface Member extends MemberVersion {
@@ -106,7 +108,7 @@ export class PeerQuestions {
   readonly #open = new Map<number, OpenQuestion>();
   /** Askers by member and boot, the least recently heard first. */
   readonly #askers = new Map<string, Asker>();
-  /** Other members that have an engine. */
+  /** Other members, witnesses included. */
   #members = new Map<number, Member>();
   #asked = 0;
 
@@ -116,7 +118,7 @@ export class PeerQuestions {
 
   /** Raft ids of the other members with data, connected or not. */
   get members(): number[] {
-    return [...this.#members.keys()];
+    return [...this.#members.values()].flatMap(({ id, hasData }) => (hasData === false ? [] : id));
   }
 
   // --- Asking
@@ -126,13 +128,13 @@ export class PeerQuestions {
     topic: Topic<Question, Answer> | OwnMessages<Question>,
     question: Question,
     done: (outcome: Outcome<Answer>) => void,
-    { to, waitMs = ANSWER_MS_MAX }: AskOptions = {},
+    { to, waitMs = ANSWER_MS_MAX, withWitnesses = false }: AskOptions = {},
   ): void {
     const answers = new Map<number, Answer>();
     const [silent, absent, skipped]: [string[], string[], string[]] = [[], [], []];
     const missing = new Map<number, string>();
     for (const member of this.#members.values()) {
-      if (to?.includes(member.id) === false) continue;
+      if (to?.includes(member.id) === false || (member.hasData === false && !withWitnesses)) continue;
       if (member.machineVersion === 0) absent.push(this.#absent(member, topic.name));
       else if (member.probe !== undefined) silent.push(member.name);
       else missing.set(member.id, member.name);
@@ -183,8 +185,8 @@ export class PeerQuestions {
     to?: readonly number[],
   ): void {
     const missing = new Map<number, string>();
-    for (const { id, name, machineVersion } of this.#members.values())
-      if (machineVersion > 0 && to?.includes(id) !== false) missing.set(id, name);
+    for (const { id, name, machineVersion, hasData } of this.#members.values())
+      if (machineVersion > 0 && hasData !== false && to?.includes(id) !== false) missing.set(id, name);
     if (missing.size === 0) return;
     const id = this.#newId();
     if (answered !== undefined)
@@ -251,9 +253,8 @@ export class PeerQuestions {
     const before = this.#members;
     this.#members = new Map();
     for (const other of others) {
-      if (other.hasData === false) continue;
       const known = before.get(other.id);
-      const isSame = known?.machineVersion === other.machineVersion;
+      const isSame = known?.machineVersion === other.machineVersion && known.hasData === other.hasData;
       if (isSame) before.delete(other.id);
       this.#members.set(
         other.id,

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
+import { tempDir } from '../lib/temp-dir.ts';
 import { startCluster, type Cluster, type ClusterOptions } from './lib/cluster.ts';
 import { doctorSays } from './lib/doctor.ts';
 import { HoldfastProcess, runHoldfast, type TestNode } from './lib/node-process.ts';
@@ -30,12 +31,12 @@ async function allVote(cluster: Cluster): Promise<void> {
   });
 }
 
-async function start(options: ClusterOptions = {}): Promise<Cast> {
+async function start(options: ClusterOptions = {}, ofWitness: readonly string[] = []): Promise<Cast> {
   const cluster = await startCluster({
     ...options,
     cold: true,
     nodeDirectives: (place, port) =>
-      place === 2 ? ['--member-data', 'no', '--http-port', String(port + HTTP_PORT_OFFSET)] : [],
+      place === 2 ? ['--member-data', 'no', '--http-port', String(port + HTTP_PORT_OFFSET), ...ofWitness] : [],
   });
   for (const node of cluster.nodes) await node.init();
   for (const node of cluster.nodes) node.start();
@@ -173,6 +174,15 @@ test('holdfast upgrade restarts it first', async () => {
     node.start();
   }
   expect(await run.exited, run.output).toEqual({ code: 0, signal: null });
+});
+
+test('a witness that differs in disk-encryption is an alert', async () => {
+  const keyFile = path.join(tempDir(), 'keys');
+  fs.writeFileSync(keyFile, `k1 ${'ab'.repeat(32)}\n`, { mode: 0o600 });
+  const { leader } = await start({}, ['--object-store-key-file', keyFile, '--disk-encryption', 'yes']);
+  await until('the alert', async () =>
+    String(await leader.ask('HOLDFAST', 'ALERTS')).includes('do not agree on disk-encryption: n1, n2 against n3'),
+  );
 });
 
 test('a witness cannot be a cluster by itself', async () => {

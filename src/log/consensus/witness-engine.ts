@@ -30,6 +30,8 @@ export interface WitnessEngineOptions {
   readonly logger: Logger;
   /** Called when consensus has stopped; the reason is empty after a clean stop. */
   readonly onStopped: (reason: string) => void;
+  /** Called with each message from another member's engine. */
+  readonly fromEngine?: (from: number, payload: Uint8Array) => void;
 }
 
 export class WitnessEngine implements ConsensusLink {
@@ -61,7 +63,12 @@ export class WitnessEngine implements ConsensusLink {
     else if (message.type === 'read-state') this.#answer(message.id, message.index);
     else if (message.type === 'log-failed') this.logFailure = message;
     else if (message.type === 'log-mended') this.logFailure = undefined;
+    else if (message.type === 'from-engine') this.#options.fromEngine?.(message.from, message.payload);
     else if (message.type === 'stopped') this.#options.onStopped(message.reason);
+  }
+
+  toEngine(to: number, payload: Uint8Array): void {
+    this.#send({ type: 'to-engine', to, payload });
   }
 
   status(done: (status: ConsensusStatus) => void): void {

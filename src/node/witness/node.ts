@@ -6,6 +6,8 @@ import { NodeClock } from '../../platform/node-clock.ts';
 import { notifyServiceManager } from '../../platform/service-manager.ts';
 import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
+import { answerAsWitness } from '../../server/info/directive-alerts.ts';
+import { PeerQuestions } from '../../server/peer-questions.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
 import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
 import { CatchUp } from '../catch-up.ts';
@@ -31,7 +33,7 @@ export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefine
   logIgnored(loaded, logger);
   const clock = new NodeClock();
   const settings = consensusSettingsOf(values, 'none', launch);
-  const engine = new WitnessEngine({ clock, logger, onStopped: () => process.exit(0) });
+  const engine = engineOf(clock, logger, values);
   const { consensus, facts } = await setUpConsensus(settings, openMember(settings, logger), {
     logger,
     tls: tls?.forPeers(),
@@ -92,6 +94,25 @@ export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefine
   );
   notifyServiceManager(logger);
   notifyReady();
+}
+
+function engineOf(clock: NodeClock, logger: PinoLogger, values: Readonly<ConfigValues>): WitnessEngine {
+  // A witness only answers, so it needs no ids for questions, and has no replies to flush.
+  const questions: PeerQuestions = new PeerQuestions({
+    clock,
+    log: logger,
+    boot: () => 0,
+    send: (to, bytes) => engine.toEngine(to, bytes),
+    flush: () => undefined,
+  });
+  answerAsWitness(questions, values);
+  const engine = new WitnessEngine({
+    clock,
+    logger,
+    onStopped: () => process.exit(0),
+    fromEngine: (from, payload) => void questions.receive(from, payload),
+  });
+  return engine;
 }
 
 function probesOf(

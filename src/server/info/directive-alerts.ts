@@ -15,9 +15,15 @@ import { randomHex } from '../../base/interfaces/entropy.ts';
 import { isJointSetting, UNDECIDED } from '../../base/replicated-settings.ts';
 import { hmacHex } from '../../base/sha.ts';
 import { storeAddressOf } from '../../base/store-address.ts';
-import { clientPortOf, directive, DIRECTIVE_NAMES, type DirectiveName } from '../config/directives.ts';
+import {
+  clientPortOf,
+  type ConfigValues,
+  directive,
+  DIRECTIVE_NAMES,
+  type DirectiveName,
+} from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
-import type { Outcome } from '../peer-questions.ts';
+import type { Outcome, PeerQuestions } from '../peer-questions.ts';
 import { jsonCodec, TEXT, type Topic } from '../peer-topics.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'group' | 'options' | 'questions'>;
@@ -71,6 +77,29 @@ function comparedOf(name: DirectiveName, { engine, options }: Host): string | nu
   }
 }
 
+function answerOf(
+  values: Readonly<ConfigValues>,
+  nonce: string,
+  valueOf: (name: DirectiveName) => string | number | boolean | undefined,
+): Answer {
+  const secrets = clusterSecretsOf(values).filter((secret) => secret !== undefined);
+  const answer: Record<string, string> = {};
+  for (const name of DIRECTIVE_NAMES) {
+    const value = valueOf(name);
+    if (value === undefined) continue;
+    const text = JSON.stringify(['holdfast directive', nonce, name, value]);
+    answer[name] = secrets.map((secret) => hmacHex(secret, text)).join(' ');
+  }
+  return answer;
+}
+
+/** Makes a witness answer. It has neither clients nor a backup, but its log has all writes. */
+export function answerAsWitness(questions: PeerQuestions, values: Readonly<ConfigValues>): void {
+  questions.answerWith(TOPIC, (nonce) =>
+    answerOf(values, nonce, (name) => (name === 'disk-encryption' ? directive(name).format(values[name]) : undefined)),
+  );
+}
+
 export class DirectiveAlerts {
   readonly #server: Host;
 
@@ -87,19 +116,11 @@ export class DirectiveAlerts {
       const all = new Map(answers).set(options.nodeId, this.#answer(nonce));
       done(DIRECTIVE_NAMES.flatMap((name) => this.#judge(name, all) ?? []));
     };
-    questions.ask(TOPIC, nonce, judge, { waitMs });
+    questions.ask(TOPIC, nonce, judge, { waitMs, withWitnesses: true });
   }
 
   #answer(nonce: string): Answer {
-    const secrets = clusterSecretsOf(this.#server.options.config.values).filter((secret) => secret !== undefined);
-    const answer: Record<string, string> = {};
-    for (const name of DIRECTIVE_NAMES) {
-      const value = comparedOf(name, this.#server);
-      if (value === undefined) continue;
-      const text = JSON.stringify(['holdfast directive', nonce, name, value]);
-      answer[name] = secrets.map((secret) => hmacHex(secret, text)).join(' ');
-    }
-    return answer;
+    return answerOf(this.#server.options.config.values, nonce, (name) => comparedOf(name, this.#server));
   }
 
   #judge(compared: DirectiveName, answers: ReadonlyMap<number, Answer>): Alert | undefined {

@@ -1,7 +1,9 @@
 // Members compare the directives that must be the same, and snapshotters' objections are alerts too.
 import { afterEach, expect, test } from 'vitest';
 import type { Alert } from '../../../src/base/alert.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { directive, DIRECTIVE_NAMES } from '../../../src/server/config/directives.ts';
+import { answerAsWitness } from '../../../src/server/info/directive-alerts.ts';
 import { ManualNode } from '../manual-node.ts';
 
 afterEach(() => {
@@ -62,6 +64,19 @@ test('ports are compared by their distance from the client port, where a node ha
   expect(differences(['--memcached-port 11211', '', '--memcached-port 11211'])).toEqual([]);
   expect(differences(['--memcached-port 11211', '', '--port 7000 --memcached-port 11211'])).toEqual([
     'memcached-port: n1 against n3',
+  ]);
+});
+
+test('a witness is compared in disk-encryption alone', () => {
+  const line = '--object-store-key-file /keys --disk-encryption yes --databases 32';
+  const nodes = nodesOf([line, line, '']);
+  const { options, questions } = nodes[2]!.server;
+  answerAsWitness(questions, options.config.values);
+  nodes[0]!.server.questions.peersMet(
+    [2, 3].map((id) => ({ id, name: `n${id}`, machineVersion: MACHINE_VERSION, hasData: id === 2 })),
+  );
+  expect(gathered(nodes).alerts.flatMap(({ name, text }) => (name === 'directives-differ' ? text : []))).toEqual([
+    'The members do not agree on disk-encryption: n1, n2 against n3',
   ]);
 });
 
