@@ -19,10 +19,15 @@ const SHORT_PAUSE_MS = CUT_OVER_MS_MAX + 5000;
 const LONG_PAUSE_MS = 3_600_000;
 /** Longest time for which an order to a cluster is repeated. An election takes less. */
 const ORDER_MS_MAX = 10_000;
+/** Longest wait for unconfirmed pops. Those of a lost node end after ten seconds of silence, and an election. */
+const POPS_MS_MAX = 20_000;
+const POPS_REMAIN =
+  `the source still has unconfirmed pops after ${POPS_MS_MAX / 1000} s, whose elements could return too late for the ` +
+  'target (wait until kept_pops in INFO stats is 0; if it stays higher, stop the member that cannot write to the log)';
 const RETRY_MS = 20;
 const TARGET_LENGTH_MAX = 300;
 /** Errors that another member, or a later try, may not give. */
-const PASSING = /^(?:TRYAGAIN|CLUSTERDOWN|UNCERTAIN|LOADING|MOVED|READONLY) /;
+const PASSING = /^(?:TRYAGAIN|KEPT|CLUSTERDOWN|UNCERTAIN|LOADING|MOVED|READONLY) /;
 
 export interface WriteStop {
   /** Connections on which the stop depends. A server that restarts takes writes again, and loses its connection. */
@@ -122,16 +127,23 @@ class LoggedStop implements WriteStop {
     this.#kept = kept;
   }
 
-  /** Gives an order to one member after another, until one has taken it. */
+  /** Gives an order to one member after another, until one has taken it. A member that only waits for pops is kept. */
   async #order(members: readonly RespAddress[], action: string, ...rest: [] | [Arg]): Promise<void> {
-    const untilMs = performance.now() + ORDER_MS_MAX;
-    for (let tries = 0; ; tries++) {
+    const startedMs = performance.now();
+    let msMax = ORDER_MS_MAX;
+    let cause: unknown;
+    for (let turn = 0; ;) {
       try {
-        const client = await this.#kept.to(members[tries % members.length]!);
+        const client = await this.#kept.to(members[turn % members.length]!);
         await client.ask('HOLDFAST', 'CUTOVER', action, this.#id, ...rest); // at most 1: a time or a name
         return;
       } catch (thrown) {
-        if (!isPassing(thrown) || (performance.now() >= untilMs && tries >= members.length - 1)) throw thrown;
+        if (!isPassing(thrown)) throw thrown;
+        // Any member can take the order, so an answer says more than a member that cannot be reached.
+        if (thrown instanceof CommandRefused || !(cause instanceof CommandRefused)) cause = thrown;
+        if (awaitsPops(thrown)) msMax = POPS_MS_MAX;
+        else turn++;
+        if (performance.now() - startedMs >= msMax && (awaitsPops(thrown) || turn >= members.length)) throw cause;
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
@@ -150,7 +162,7 @@ class LoggedStop implements WriteStop {
       return undefined;
     } catch (thrown) {
       if (!isPassing(thrown)) throw thrown;
-      return `writes cannot be paused at the source: ${errorText(thrown)}`;
+      return awaitsPops(thrown) ? POPS_REMAIN : `writes cannot be paused at the source: ${errorText(thrown)}`;
     }
   }
 
@@ -182,3 +194,5 @@ class LoggedStop implements WriteStop {
 
 const isPassing = (thrown: unknown): boolean =>
   thrown instanceof CommandRefused ? PASSING.test(thrown.reply) : thrown instanceof OperationalError;
+
+const awaitsPops = (thrown: unknown): boolean => thrown instanceof CommandRefused && thrown.reply.startsWith('KEPT ');

@@ -1,10 +1,67 @@
-// How a cut-over stops the writes of a Holdfast source whose log is too old for HOLDFAST CUTOVER.
-import { expect, onTestFinished, test } from 'vitest';
+// How a cut-over stops the writes of a Holdfast source that has lost a member, or whose log is too old.
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { OperationalError } from '../../../src/base/errors.ts';
 import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
+import { Findings } from '../../../src/cli/migration/check/findings.ts';
+import { checkReplicatedMaster } from '../../../src/cli/migration/check/replicated-source.ts';
 import type { KeptConnections } from '../../../src/cli/migration/kept-connections.ts';
 import { writeStopFor } from '../../../src/cli/migration/write-stop.ts';
-import type { Arg } from '../../../src/client/resp-client.ts';
+import { type Arg, CommandRefused, type RespAddress, RespClient } from '../../../src/client/resp-client.ts';
 import { ManualNode } from '../../server/manual-node.ts';
+
+const POPS_KEPT = 'KEPT popped elements are still unconfirmed';
+const LIVE = { host: 'live', port: 6379, password: '' };
+
+/** Fakes a source with dead followers. Its leader refuses every order with this error for the given time. */
+function withDead(followers: number, error = '', forMs = Infinity): { kept: KeptConnections; reached: Set<string> } {
+  const dead = { kind: 'array', items: ['host', 'dead'].map((text) => ({ kind: 'simple', text })) };
+  const members = { kind: 'array', items: Array.from({ length: followers }, () => dead) };
+  const { server } = ManualNode.leader();
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const untilMs = performance.now() + forMs;
+  const reached = new Set<string>();
+  const client = {
+    askText: (_info: string, section: string) => Promise.resolve(server.info(undefined, [section])),
+    sendNow: () => Promise.resolve({ kind: 'array', items: [] }),
+    ask: (_holdfast: string, name: string) =>
+      name === 'CUTOVER' && performance.now() < untilMs
+        ? Promise.reject(new CommandRefused(error, error))
+        : Promise.resolve(members),
+  } as unknown as RespClient;
+  const to = ({ host }: RespAddress): Promise<RespClient> => {
+    reached.add(host);
+    return host === 'live' ? Promise.resolve(client) : Promise.reject(new OperationalError('PEER', 'no connection'));
+  };
+  return { kept: { to } as unknown as KeptConnections, reached };
+}
+
+async function begun(kept: KeptConnections): Promise<string | undefined> {
+  const stop = await writeStopFor([LIVE], true, kept);
+  if (typeof stop === 'string') throw new Error(stop);
+  const [reason] = await Promise.all([stop.begin(), vi.advanceTimersByTimeAsync(30_000)]);
+  return reason;
+}
+
+test("a cut-over outwaits a dead follower's unconfirmed pops, and does not ask that member", async () => {
+  const { kept, reached } = withDead(1, POPS_KEPT, 13_000);
+  expect([await begun(kept), [...reached]]).toEqual([undefined, ['live']]);
+});
+
+test.each([
+  [POPS_KEPT, /unconfirmed pops.*kept_pops/],
+  ['CLUSTERDOWN no majority', /CLUSTERDOWN no majority$/],
+])('a cut-over that fails for "%s" names that cause, and not a dead follower', async (error, reason) => {
+  expect(await begun(withDead(2, error).kept)).toMatch(reason);
+});
+
+test('the check needs no other member of a source whose log takes the cut-over', async () => {
+  const { kept, reached } = withDead(1);
+  const during = vi.spyOn(RespClient, 'during').mockImplementation(async (to, _ms, work) => work(await kept.to(to)));
+  onTestFinished(() => during.mockRestore());
+  await checkReplicatedMaster(LIVE, new Findings(true));
+  expect([...reached]).toEqual(['live']);
+});
 
 test.each([
   ['whose upgrade is not finished', (info: string): string => info, ' NODE'],

@@ -100,7 +100,7 @@ test('a cut-over waits for popped elements that may still return', () => {
   worker.reads = false;
   worker.send('LPOP jobs');
   a.commit();
-  expect(textOf(a, 'HOLDFAST CUTOVER BEGIN one 1000')).toContain('TRYAGAIN');
+  expect(textOf(a, 'HOLDFAST CUTOVER BEGIN one 1000')).toContain('KEPT ');
 });
 
 test('a standby inherits no pause, is no source, and cannot take over from a source by a switchover', async () => {

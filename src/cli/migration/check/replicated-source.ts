@@ -80,7 +80,7 @@ async function checkCutOver(client: RespClient, findings: Findings): Promise<voi
     findings.add('problem', `${client.address} answered HOLDFAST CUTOVER with: ${error}`);
 }
 
-/** `ofMembers`: further trials for each member of a Holdfast cluster. */
+/** `ofMembers`: further trials for each member of a Holdfast cluster that the cut-over needs. */
 export async function checkReplicatedMaster(
   address: RespAddress,
   findings: Findings,
@@ -97,7 +97,8 @@ export async function checkReplicatedMaster(
       await tryCommands(client, [{ name: 'DBSIZE' }, replconf, PAUSE, ...ofMembers], findings);
       await checkCutOver(client, findings);
       findings.add('not tried', 'PSYNC, which would make a Holdfast node send all its data');
-      return (await clientAddresses(address, client)).slice(1);
+      // Only a cluster that is paused node by node needs all of its members.
+      return (await takesCutOver(client)) ? [] : (await clientAddresses(address, client)).slice(1);
     }
     // PSYNC comes last, since a server that ignores the invalid offset begins to send its data.
     const psync = { name: 'PSYNC', args: ['?', 'no-offset'], isInvalid: true };

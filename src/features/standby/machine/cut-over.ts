@@ -17,7 +17,7 @@ import { clusterRoleOf } from './part.ts';
 import { isClusterId, isTargetName } from './state.ts';
 
 /** Elements that return later would never reach the target. */
-const POPS_KEPT = 'TRYAGAIN popped elements are still unconfirmed';
+const POPS_KEPT = 'KEPT popped elements are still unconfirmed';
 const INTERRUPTED = 'ERR the pause of this cut-over has ended, so clients may have written';
 const STANDBY = 'ERR this cluster is a standby, and its primary would go on taking writes: cut over from the primary';
 
