@@ -18,14 +18,17 @@ export async function disown([id, ...rest]: readonly string[]): Promise<void> {
   // The clusters' records are not encrypted, whatever keys the configuration names.
   const { store } = await chooseStore([...rest, '--cluster', id, '--key-file', '']);
   try {
-    const predecessor = await replacedBy(store, id);
+    const { parent, isCopy } = await originOf(store, id);
     process.stderr.write(
       `warning: all nodes of cluster ${id} must be stopped first, and never started again. This command does not stop ` +
-        `them: if they run, both they and cluster ${predecessor} take writes\n`,
+        `them: if they run, both they and cluster ${parent} take writes\n`,
     );
     await store.put(disownedKey(id), []);
     print(
-      `cluster ${id} is disowned, and no longer replaces cluster ${predecessor}, whose waiting nodes go on by themselves`,
+      isCopy
+        ? `cluster ${id} is disowned: it was a copy of cluster ${parent}, and never replaced it. Its backup is no ` +
+            'longer chosen by name, and nodes that wait for that choice go on by themselves'
+        : `cluster ${id} is disowned, and no longer replaces cluster ${parent}, whose waiting nodes go on by themselves`,
     );
     print(`nothing was deleted; to take this back, delete ${disownedKey(id)} in ${store.location}`);
   } finally {
@@ -34,7 +37,7 @@ export async function disown([id, ...rest]: readonly string[]): Promise<void> {
 }
 
 /** Returns the id of the cluster that this one has replaced, or is a copy of. Throws if this one cannot be disowned. */
-async function replacedBy(store: ObjectStore, id: string): Promise<string> {
+async function originOf(store: ObjectStore, id: string): Promise<{ parent: string; isCopy: boolean }> {
   const ids = await listClusters(store);
   if (!ids.includes(id)) throw new OperationalError('CONFIG', `${store.location} has no cluster ${id}`);
   // The likeliest mistake is the id of the waiting cluster, which may have come from a recovery itself.
@@ -48,7 +51,8 @@ async function replacedBy(store: ObjectStore, id: string): Promise<string> {
         'CONFIG',
         `cluster ${id} is not disowned, since it has a successor itself: cluster ${other}. If that was a trial, disown it first`,
       );
-  const predecessor = parentOf((await readRecord(store, id)).record);
-  if (predecessor !== undefined) return predecessor;
+  const { record } = await readRecord(store, id);
+  const parent = parentOf(record);
+  if (parent !== undefined) return { parent, isCopy: record?.predecessor === undefined };
   throw new OperationalError('CONFIG', `cluster ${id} has replaced no other cluster: give the id of the successor`);
 }
