@@ -234,7 +234,7 @@ export class Reads {
     const request = this.#request;
     if (request?.id !== id) return;
     this.#request = undefined;
-    // Unlike the clock of consensus, the one that stamps the entries goes on after the wall clock has jumped back.
+    // The clock that stamps the entries may be ahead of that of consensus, as after a move of slots.
     this.#cell.load();
     this.#confirm(request, index, this.#cell.selfIsLeader ? Math.max(timeMs, this.#logClock.nowMs()) : timeMs);
     this.#requestIfWanted();

@@ -154,7 +154,8 @@ export class Consensus {
     });
     this.#leaderNotifier = new LeaderNotifier({ id, raft, state, link, isConnected });
     const commitNotifier = (this.#commitNotifier = new CommitNotifier(raft, clock, guard));
-    this.#delivery = new Delivery(options, { log, state, proposals, commitNotifier });
+    const { logClock } = this.#peers.clocks;
+    this.#delivery = new Delivery(options, { log, logClock, state, proposals, commitNotifier });
     this.#feed = options.observers && this.#makeFeed(options.observers);
     this.#poison = options.marks && this.#makePoisonRecords(options.marks);
     this.#handover = new LeadershipTransfer({

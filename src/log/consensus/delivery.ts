@@ -10,6 +10,7 @@ import { EntryKind, entryRecordCount, entryTimeMs } from '../../base/entry.ts';
 import { heldBytesOf, ITEM_BYTES } from '../../base/held-bytes.ts';
 import type { CommittedEntry } from '../../base/interfaces/link.ts';
 import { APPLY_WINDOW_BYTES, COMMITTED_MESSAGE_BYTES_MAX } from '../../base/limits.ts';
+import type { LogClock } from '../../base/log-clock.ts';
 import type { Entry } from '../raft/types.ts';
 import type { CachedLog } from './cached-log.ts';
 import type { CommitNotifier } from './commit-notifier.ts';
@@ -27,6 +28,8 @@ export interface DeliveryHost {
   readonly state: NodeState;
   readonly proposals: ProposalIndex;
   readonly commitNotifier: CommitNotifier;
+  /** Clock by which reads are judged. It must go on from the log, as the engine's does. */
+  readonly logClock: LogClock;
 }
 
 export class Delivery {
@@ -64,7 +67,7 @@ export class Delivery {
 
   /** Hands the engine the entries up to `to`, as far as its window allows. */
   deliver(to: number): void {
-    const { log, state, proposals } = this.#host;
+    const { log, logClock, state, proposals } = this.#host;
     const { link, clock } = this.#options;
     while (state.mayDeliver && !this.#hasEnded && this.#index < to && this.#unappliedBytes < this.#unappliedBytesMax) {
       const committedMs = proposals.isEmpty ? 0 : clock.monotonicMs();
@@ -74,6 +77,7 @@ export class Delivery {
         entries.push(this.#take(entry, committedMs));
         if (this.#hasEnded) break;
       }
+      logClock.observe(entries.at(-1)?.timeMs ?? 0);
       link.send({ type: 'committed', entries });
     }
   }

@@ -242,7 +242,7 @@ describe('[read-answered-once] a read index', () => {
   });
 
   test.each([
-    ['its log, if its clock is behind', 500_000],
+    ['its log, which goes on although its clock is behind', 500_000],
     ['its clock, if that is ahead of its log', 0],
   ])('has the time of %s, on the leader and for its followers', (_, stampMs) => {
     const node = leading();
@@ -254,7 +254,9 @@ describe('[read-answered-once] a read index', () => {
     });
     acknowledge(node);
     keepLeading(node, 100);
-    const expected = { index: node.consensus.raft.commit, timeMs: Math.max(stampMs, node.clock.nowMs) };
+    const timeMs: unknown =
+      stampMs === 0 ? node.clock.nowMs : expect.toSatisfy((ms: number) => ms >= stampMs + 100 && ms < stampMs + 200);
+    const expected = { index: node.consensus.raft.commit, timeMs };
     node.fromEngine({ type: 'read-index', id: 5 });
     node.receive(MessageType.readIndex, 2, { term: 1, context: 1 });
     expect([...told(node, 'read-state'), ...node.sentOf(MessageType.readIndexResponse)]).toMatchObject([
