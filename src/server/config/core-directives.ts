@@ -463,7 +463,7 @@ const cluster = {
     scope: 'node',
     docs:
       'The members at bootstrap, including this node: name=host:peer-port, or name=host:peer-port/client-port. ' +
-      'Empty: a single-node cluster.',
+      'The client port is only announced: the node listens on port. Empty: a single-node cluster.',
   }),
   'peer-port': int(0, 0, 65535, {
     group: 'cluster',
