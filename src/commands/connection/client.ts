@@ -2,7 +2,7 @@
 // tracking.ts.
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { ENDPOINT_TYPES, type ClientInfo, type ClientLine, type SessionApi } from '../api.ts';
+import { ENDPOINT_TYPES, type ClientInfo, type ClientLine, type PauseRequest, type SessionApi } from '../api.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
@@ -14,6 +14,7 @@ import {
   replyHelp,
   replyUnknownSubcommand,
   replyWrongForm,
+  wrongFormError,
 } from './commands.ts';
 import { trackingCommands } from './tracking.ts';
 
@@ -182,20 +183,24 @@ function maintNotifications(context: CommandContext): void {
   reply.ok();
 }
 
-function pause(context: CommandContext): void {
-  const { args, reply, server, session } = context;
+/** Returns what CLIENT PAUSE asks for, or its error. */
+export function pauseRequestOf(args: Args, wallMs: number): PauseRequest | string {
   const isOfNode = args.count > 3 && args.is(args.count - 1, 'NODE');
   const count = args.count - Number(isOfNode);
-  if (count > 4) return replyWrongForm(context);
+  if (count > 4) return wrongFormError(args);
   const mode = count === 4 && args.is(3, 'WRITE') ? 'write' : 'all';
-  if (count === 4 && mode === 'all' && !args.is(3, 'ALL'))
-    return reply.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
-  const timeoutMs = integerOrReply(context, 2, 'ERR timeout is not an integer or out of range');
-  if (timeoutMs === undefined) return;
-  if (timeoutMs < 0n) return reply.error('ERR timeout is negative');
-  if (timeoutMs + BigInt(Math.floor(server.wallMs())) >= 2n ** 63n) return reply.error('ERR timeout is out of range');
-  const durationMs = Math.min(Number(timeoutMs), Number.MAX_SAFE_INTEGER);
-  server.pause.begin(session, reply, { mode, durationMs, isOfNode });
+  if (count === 4 && mode === 'all' && !args.is(3, 'ALL')) return 'ERR CLIENT PAUSE mode must be WRITE or ALL';
+  const timeoutMs = args.integer64(2);
+  if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
+  if (timeoutMs < 0n) return 'ERR timeout is negative';
+  if (timeoutMs + BigInt(Math.floor(wallMs)) >= 2n ** 63n) return 'ERR timeout is out of range';
+  return { mode, durationMs: Math.min(Number(timeoutMs), Number.MAX_SAFE_INTEGER), isOfNode };
+}
+
+function pause({ args, reply, server, session }: CommandContext): void {
+  const request = pauseRequestOf(args, server.wallMs());
+  if (typeof request === 'string') reply.error(request);
+  else server.pause.begin(session, reply, request);
 }
 
 function replyMode({ args, reply, session }: CommandContext): void {

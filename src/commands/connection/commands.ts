@@ -56,10 +56,11 @@ export function replyUnknownSubcommand(context: CommandContext): void {
 }
 
 export function replyWrongForm({ args, reply }: CommandContext): void {
-  reply.error(
-    `ERR unknown subcommand or wrong number of arguments for '${args.latin1(1).slice(0, 128)}'. Try ${args.latin1(0).toUpperCase()} HELP.`,
-  );
+  reply.error(wrongFormError(args));
 }
+
+export const wrongFormError = (args: Args): string =>
+  `ERR unknown subcommand or wrong number of arguments for '${args.latin1(1).slice(0, 128)}'. Try ${args.latin1(0).toUpperCase()} HELP.`;
 
 /** Replies an error if it returns undefined. */
 export function integerOrReply(

@@ -19,12 +19,14 @@ import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import type { InfoPart, Service } from '../service.ts';
 import { HeldWrites, logPause } from './held-writes.ts';
+import { pauseBeforeExec } from './queued-pause.ts';
 import { replyLater } from './reply-later.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
+  | 'accounts'
   | 'after'
   | 'blocked'
   | 'engine'
@@ -37,7 +39,16 @@ type Host = Pick<
   | 'options'
   | 'resumeSoon'
   | 'sessions'
+  | 'table'
 >;
+
+/** Pause that begins before the EXEC of its transaction (queued-pause.ts). */
+interface EarlyPause {
+  /** `commandEndBytes` of that EXEC. */
+  readonly endBytes: number;
+  /** Set once the pause is in force, or has failed. */
+  outcome?: { readonly error: string | undefined };
+}
 
 /** Interval between checks for writes under way. */
 const POLL_MS = 5;
@@ -60,6 +71,8 @@ export class ClientPause implements PauseApi, Service {
   readonly #delayed = new Set<number>();
   /** Client of each order that is on its way through the log. */
   readonly #ordering: number[] = [];
+  /** Early pause of each connection's last transaction with a pause. */
+  readonly #early = new WeakMap<SessionView, EarlyPause>();
   /** Pause of all members by which the waiting clients were last judged. */
   #judgedBy: Pause | undefined;
   #isEnding = false;
@@ -71,21 +84,48 @@ export class ClientPause implements PauseApi, Service {
 
   // --- Orders
 
-  begin(session: SessionView, reply: Reply, { durationMs, isOfNode, mode }: PauseRequest): void {
-    const { engine, log } = this.#server;
-    if (isOfNode || !this.#isScopeCluster) {
-      const untilMs = this.#server.monotonicMs() + durationMs;
-      this.#own = joined(this.#ownInForce, { mode, untilMs, cutOver: '' });
+  begin(session: SessionView, reply: Reply, request: PauseRequest): void {
+    const outcome = session.inExec ? this.#early.get(session)?.outcome : undefined;
+    if (outcome !== undefined) return replyOutcome(reply, outcome.error);
+    if (this.#isOwn(request)) {
+      const untilMs = this.#beginOwn(request);
       if (session.inExec) return reply.ok();
       // Callers that pause writes compare replication offsets next, so the data must stand still before the reply.
       return replyLater(this.#server, session, reply, replyOutcome, (done) =>
         this.#whenAnswered(untilMs, () => done(undefined)),
       );
     }
+    const refusal = this.#acceptShared(session, request);
+    if (refusal !== undefined) return reply.error(refusal);
+    this.#order(session, reply, [request.mode, request.durationMs]);
+  }
+
+  #beginEarly(session: SessionView, request: PauseRequest, done: (error?: string) => void): void {
+    const { engine, group } = this.#server;
+    if (this.#isOwn(request)) return this.#whenAnswered(this.#beginOwn(request), done);
+    const refusal = this.#acceptShared(session, request);
+    if (refusal !== undefined) return done(refusal);
+    logPause(engine, [request.mode, request.durationMs], (error) => done(error && group.explain(error)));
+  }
+
+  #isOwn({ isOfNode }: PauseRequest): boolean {
+    return isOfNode || !this.#isScopeCluster;
+  }
+
+  /** Pauses this node's clients, and returns the deadline of the request. */
+  #beginOwn({ durationMs, mode }: PauseRequest): number {
+    const untilMs = this.#server.monotonicMs() + durationMs;
+    this.#own = joined(this.#ownInForce, { mode, untilMs, cutOver: '' });
+    return untilMs;
+  }
+
+  /** Returns the refusal of a pause of all members, or else writes its log line. */
+  #acceptShared({ socket }: SessionView, { durationMs, mode }: PauseRequest): string | undefined {
+    const { engine, log } = this.#server;
     const refusal = engine.loading ? Errors.loading : this.#versionRefusal;
-    if (refusal !== undefined) return reply.error(`${refusal}. ${ONE_NODE_HINT}`);
-    log.info({ client: session.socket.remoteAddr, mode, durationMs }, 'a client pauses the clients of all members');
-    this.#order(session, reply, [mode, durationMs]);
+    if (refusal !== undefined) return `${refusal}. ${ONE_NODE_HINT}`;
+    log.info({ client: socket.remoteAddr, mode, durationMs }, 'a client pauses the clients of all members');
+    return undefined;
   }
 
   end(session: SessionView, reply: Reply): void {
@@ -154,6 +194,27 @@ export class ClientPause implements PauseApi, Service {
   }
 
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
+    if (spec.name !== 'exec' || !session.transaction.hasPause) return this.#awaitsEnd(session, spec, args);
+    // An EXEC whose own pause has begun must not wait for its end.
+    const begun = this.#early.get(session);
+    if (begun?.endBytes === session.commandEndBytes) return begun.outcome === undefined;
+    // The connection's earlier writes must not get behind its pause.
+    if (this.#awaitsEnd(session, spec, args) || !session.order.idle) return true;
+    this.#early.delete(session);
+    const request = pauseBeforeExec(this.#server, session);
+    if (typeof request !== 'object') return false;
+    const early: EarlyPause = { endBytes: session.commandEndBytes };
+    this.#early.set(session, early);
+    this.#beginEarly(session, request, (error) => {
+      early.outcome = { error };
+      session.outdateTickets();
+      session.progressed();
+    });
+    return early.outcome === undefined;
+  }
+
+  /** Returns whether the command must wait for the end of a pause, or for an order or held records to be logged. */
+  #awaitsEnd(session: SessionView, spec: CommandSpec, args: Args): boolean {
     const { held } = this;
     const isQuiet = this.#own === undefined && this.#server.engine.machine.pause.present === undefined;
     if (isQuiet && held.isIdle && this.#ordering.length === 0) return false;

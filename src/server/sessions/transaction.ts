@@ -108,6 +108,10 @@ export class Transaction {
     return this.#hasSession && this.#specs.some((spec) => spec.asksNodes !== undefined);
   }
 
+  get hasPause(): boolean {
+    return this.#hasSession && this.#specs.some((spec) => spec.name === 'pause');
+  }
+
   /** Queued commands, as consecutive RESP multibulks. */
   get queuedBytes(): Uint8Array {
     return this.#queued.subarray(0, this.bytes);

@@ -99,6 +99,57 @@ describe('the order', () => {
   });
 });
 
+describe('a transaction that reads behind its pause', () => {
+  const offsetIn = (text: string): string => /master_repl_offset:(\d+)/.exec(text)![1]!;
+
+  test.each(['WRITE', 'ALL', 'WRITE NODE'])('sees the last write and the final offset, with %s', (form) => {
+    const node = ManualNode.leader('--read-consistency', 'lease');
+    const [tool, writer] = [node.connect(), node.connect()];
+    askOnce(node, 'SET n 1', 'INFO replication');
+    writer.send('INCR n');
+    const replies = ask(node, tool, 'MULTI', `CLIENT PAUSE 60000 ${form}`, 'GET n', 'INFO replication', 'EXEC');
+    expect([writer.take(), replies]).toEqual([':2\r\n', expect.stringContaining('*3\r\n+OK\r\n$1\r\n2\r\n')]);
+    expect(offsetIn(replies)).toBe(offsetIn(node.server.info(undefined, ['replication'])));
+    expect(ask(node, writer, 'INCR n')).toBe('');
+    expect([ask(node, tool, 'CLIENT UNPAUSE'), writer.take()]).toEqual(['+OK\r\n', ':3\r\n']);
+    ask(node, tool, 'MULTI', `CLIENT PAUSE 60000 ${form}`, 'EXEC');
+    expect(ask(node, writer, 'INCR n')).toBe('');
+  });
+
+  test("waits for its connection's earlier writes, also on a follower", () => {
+    const node = ManualNode.follower();
+    const replies = askOnce(node, 'INCR n', 'MULTI', 'CLIENT PAUSE 60000 WRITE', 'INFO raft', 'EXEC', 'PING');
+    expect(replies).toMatch(/^:1\r\n[^]*cluster_pause:write[^]*\+PONG\r\n$/);
+  });
+
+  test.each([
+    ['writes', ['MULTI', 'SET k 1']],
+    ['watches', ['WATCH k', 'MULTI']],
+    ['ends a pause', ['MULTI', 'CLIENT UNPAUSE']],
+  ])('is refused if it also %s', (_, first) => {
+    const node = ManualNode.leader();
+    const replies = askOnce(node, ...first, 'CLIENT PAUSE 60000 WRITE', 'INFO replication', 'EXEC', 'INCR k');
+    expect(replies).toMatch(/-EXECABORT .*CLIENT PAUSE.*\r\n:1\r\n$/);
+  });
+
+  test('pauses nobody if it is aborted, its pause is invalid, or its user has lost the right', () => {
+    const node = ManualNode.leader();
+    const op = node.connect();
+    expect(askOnce(node, 'MULTI', 'CLIENT PAUSE 60000', 'DBSIZE', 'NOSUCH', 'EXEC')).toContain('previous errors');
+    expect(askOnce(node, 'MULTI', 'CLIENT PAUSE 60000 x', 'DBSIZE', 'EXEC')).toContain('*2\r\n-ERR CLIENT PAUSE mode');
+    ask(node, op, 'ACL SETUSER op on >x +@all', 'AUTH op x', 'MULTI', 'CLIENT PAUSE 60000', 'DBSIZE');
+    askOnce(node, 'ACL SETUSER op -client|pause');
+    expect([ask(node, op, 'EXEC'), node.machine.pause.present]).toEqual([expect.stringContaining('NOPERM'), undefined]);
+  });
+
+  test('gets the refusal of its pause in the place of OK', () => {
+    ManualNode.othersVersion = MACHINE_VERSION_FLOOR;
+    onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
+    const replies = askOnce(ManualNode.leader(), 'MULTI', 'CLIENT PAUSE 60000 WRITE', 'DBSIZE', 'EXEC');
+    expect(replies).toMatch(/\*2\r\n-ERR .*add NODE.*\r\n:0\r\n$/);
+  });
+});
+
 describe('writes that stand behind the pause in the log', () => {
   const PIPELINE = ['RPUSH l a', 'LLEN l', 'SCRIPT FLUSH', 'MULTI', 'RPUSH l b', 'EXEC', 'RPUSH l c', 'BLPOP l 0'];
   const REPLIES = ':1\r\n:1\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:2\r\n:3\r\n*2\r\n$1\r\nl\r\n$1\r\na\r\n';
