@@ -18,7 +18,10 @@ const REGRESSIONS: readonly number[] = [3939860497];
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'function|flush',
   'holdfast|link',
+  'holdfast|cutover',
+  'holdfast|pause',
   'holdfast|promote',
+  'holdfast|writable',
   'holdfast|step',
 ]);
 
