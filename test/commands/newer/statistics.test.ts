@@ -197,7 +197,7 @@ besideNewer(VALKEY_9, 'COMMANDLOG and SCRIPT SHOW', LOGS, (oracle) => {
         .replace(/:\d+(?=\r\n\*4\r\n\$10\r\nCOMMANDLOG)/g, ':bytes'),
   });
 
-  test('in MULTI and in a script', async () => {
+  test('in MULTI, but not in a script, which runs on every node', async () => {
     const ours = new Client(ManualNode.follower(...LOGS));
     for (const client of [ours, oracle()]) await client.one('SCRIPT', 'LOAD', 'return 1');
     const commands = [
@@ -205,9 +205,10 @@ besideNewer(VALKEY_9, 'COMMANDLOG and SCRIPT SHOW', LOGS, (oracle) => {
       ['COMMANDLOG', 'GET', 1, 'slow'],
       ['COMMANDLOG', 'GET', 1, 'x'],
     ];
-    for (const way of WAYS)
-      for (const command of way === 'in a script' ? commands : [...commands, ['SCRIPT', 'SHOW', shaOf('return 1')]])
+    for (const way of WAYS.filter((each) => each !== 'in a script'))
+      for (const command of [...commands, ['SCRIPT', 'SHOW', shaOf('return 1')]])
         expect(await replyTo(ours, command, way)).toBe(await replyTo(oracle(), command, way));
+    for (const command of commands) expect(await replyTo(ours, command, 'in a script')).toMatch(/^-ERR .* not allowed/);
   });
 });
 
