@@ -20,7 +20,7 @@ const PAUSES_MS = [5, 50, 400, 2000];
 /** Writes of the workload that a pause lets pass, as Redis does. */
 const PASSING = ['ACL', 'SCRIPT'];
 
-const STARTING = /LOADING |previous errors/;
+const STARTING = /LOADING |has no log yet|previous errors/;
 
 export class Pauses {
   readonly enabled: boolean;
