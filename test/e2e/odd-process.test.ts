@@ -53,10 +53,10 @@ test('a member without the keys stores nothing in clear, and its cache is that o
   const [store, keyFile] = [folder(), path.join(folder(), 'keys')];
   fs.writeFileSync(keyFile, `k1 ${randomBytes(32).toString('hex')}\n`);
   const usual = ['--object-store-key-file', keyFile, '--snapshotter', 'no', '--memcached-database', '3'];
-  const cachePort = await freePort();
+  const cachePorts = [await freePort(), await freePort(), await freePort()];
   const cluster = await startCluster({
     directives: ['--object-store', store, '--archive-interval-seconds', '1'],
-    nodeDirectives: (place) => (place === 2 ? ['--memcached-port', String(cachePort)] : usual),
+    nodeDirectives: (place) => ['--memcached-port', String(cachePorts[place]), ...(place === 2 ? [] : usual)],
   });
   const [first, odd] = [cluster.node(0), cluster.node(2)];
   const objects = (): Buffer[] =>
@@ -70,7 +70,7 @@ test('a member without the keys stores nothing in clear, and its cache is that o
   await alerted(first, 'do not agree on object-store-key-file');
 
   await until('the decision', async () => String(await odd.ask('CONFIG', 'GET', 'memcached-database')).endsWith(',3'));
-  const cache = net.connect(cachePort, '127.0.0.1');
+  const cache = net.connect(cachePorts[2]!, '127.0.0.1');
   onTestFinished(() => void cache.destroy());
   cache.write('set item 0 0 1\r\nx\r\n');
   expect(String(await new Promise((resolve) => cache.once('data', resolve)))).toBe('STORED\r\n');
