@@ -8,6 +8,7 @@ import { decodeConfiguration, isRemovedFrom, type Configuration } from '../../ba
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { Entry } from '../raft/types.ts';
 import { decodeIncarnationChange } from './incarnations.ts';
+import { type NamedValue, namedValue, storedText } from './named-values.ts';
 
 /** Name in the log store of #gone and #index, as JSON. */
 const DEPARTURES = 'departures';
@@ -32,12 +33,12 @@ export class Departures {
   #index: number;
 
   constructor(store: Pick<LogStore, 'meta' | 'lastIndex'>, configuration: Configuration) {
-    const stored = store.meta(DEPARTURES);
+    const stored = storedText(store, DEPARTURES);
     // A new member's first configuration may be newer than its log, so the removals in it are still to come.
     [this.#gone, this.#index] =
       stored === undefined
         ? [0, goneOf(configuration) === 0 ? 0 : store.lastIndex]
-        : (JSON.parse(new TextDecoder().decode(stored)) as [number, number]);
+        : (JSON.parse(stored) as [number, number]);
   }
 
   since(index: number): boolean {
@@ -45,7 +46,7 @@ export class Departures {
   }
 
   /** Records a membership entry that is being appended; returns the values to store with it. */
-  appended({ index, kind, bytes }: Entry): Iterable<readonly [string, Uint8Array]> {
+  appended({ index, kind, bytes }: Entry): Iterable<NamedValue> {
     const configuration = decodeConfiguration(kind, bytes);
     const gone = configuration === undefined ? this.#gone : goneOf(configuration);
     const change = decodeIncarnationChange(bytes);
@@ -59,13 +60,13 @@ export class Departures {
    * Notes that the log is written from this index on. A removal that it loses thereby must not hide the next one, which
    * has the same count. Returns the values to store.
    */
-  writtenFrom(index: number): Iterable<readonly [string, Uint8Array]> {
+  writtenFrom(index: number): Iterable<NamedValue> {
     if (this.#gone === 0 || index > this.#index) return NO_VALUES;
     this.#gone = 0;
     return this.#values();
   }
 
-  #values(): Iterable<readonly [string, Uint8Array]> {
-    return [[DEPARTURES, new TextEncoder().encode(JSON.stringify([this.#gone, this.#index]))]];
+  #values(): Iterable<NamedValue> {
+    return [namedValue(DEPARTURES, JSON.stringify([this.#gone, this.#index]))];
   }
 }

@@ -25,6 +25,7 @@ import { MiB } from '../../base/limits.ts';
 import { releasesRunning, whyTooOld } from '../../base/machine-version.ts';
 import { type HandshakeRefusal, otherDirectoryRefusal, removedRefusal } from '../../base/refusals/handshake.ts';
 import type { Entry } from '../raft/types.ts';
+import { namedValue, storedText } from './named-values.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 
 export interface IncarnationChange {
@@ -99,12 +100,11 @@ export class Incarnations {
   }
 
   #stored(name: string): string | undefined {
-    const bytes = this.#options.store.meta(name);
-    return bytes && decoder.decode(bytes);
+    return storedText(this.#options.store, name);
   }
 
   #store(name: string, value: string | number): void {
-    this.#options.remember(name, encoder.encode(String(value)));
+    this.#options.remember(...namedValue(name, value));
   }
 
   #storedNaming(node: number, name: string, indexName: string): Naming | undefined {

@@ -15,6 +15,7 @@ import { firstOf, type LogPlace } from '../../base/log-place.ts';
 import { effectiveEntry, REFUSALS, refusalsFrom, type PoisonRefusal } from '../../base/poison-refusals.ts';
 import { isPlaceOfRecord } from '../../base/record-envelope.ts';
 import type { Entry } from '../raft/types.ts';
+import { type NamedValue, namedValue } from './named-values.ts';
 
 export function encodeRefusal({ index, record }: LogPlace, atMs: number): Uint8Array {
   return makeEntry(
@@ -94,7 +95,7 @@ export class PoisonRefusals {
    * Records refusals among appended entries, which replace all from the first of them on. Forgets those up to `base`,
    * which are no longer read. Returns the values to store.
    */
-  appended(entries: readonly Entry[], base: number): readonly (readonly [string, Uint8Array])[] {
+  appended(entries: readonly Entry[], base: number): readonly NamedValue[] {
     if (this.isEmpty && !entries.some(({ kind }) => kind === EntryKind.membership)) return [];
     const first = entries[0]?.index ?? Infinity;
     const added = entries.flatMap(({ kind, bytes }) =>
@@ -105,12 +106,12 @@ export class PoisonRefusals {
   }
 
   /** Forgets all refusals when a snapshot replaces the log; returns the values to store with it. */
-  reset(): Iterable<readonly [string, Uint8Array]> {
+  reset(): Iterable<NamedValue> {
     return this.isEmpty ? [] : this.#set([]);
   }
 
-  #set(list: readonly PoisonRefusal[]): readonly (readonly [string, Uint8Array])[] {
+  #set(list: readonly PoisonRefusal[]): readonly NamedValue[] {
     this.#list = list;
-    return [[REFUSALS, new TextEncoder().encode(JSON.stringify(list))]];
+    return [namedValue(REFUSALS, JSON.stringify(list))];
   }
 }

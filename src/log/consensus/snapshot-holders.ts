@@ -11,6 +11,7 @@
 //   another member's help.
 import type { LogStore } from '../../base/interfaces/log-store.ts';
 import type { SnapshotOffer } from '../raft/types.ts';
+import { namedValue, storedText } from './named-values.ts';
 
 /** Newest published snapshot from which a member could start. */
 export interface HeldSnapshot extends SnapshotOffer {
@@ -44,8 +45,8 @@ export class SnapshotHolders {
 
   constructor(options: SnapshotHoldersOptions) {
     this.#options = options;
-    const bytes = options.store.meta(HOLDERS);
-    this.#stored = bytes === undefined ? { sharers: [] } : (JSON.parse(new TextDecoder().decode(bytes)) as Stored);
+    const text = storedText(options.store, HOLDERS);
+    this.#stored = text === undefined ? { sharers: [] } : (JSON.parse(text) as Stored);
   }
 
   get chosen(): SnapshotOffer | undefined {
@@ -92,6 +93,6 @@ export class SnapshotHolders {
     const text = JSON.stringify(stored);
     if (text === JSON.stringify(this.#stored)) return;
     this.#stored = stored;
-    this.#options.persist(new Map([[HOLDERS, new TextEncoder().encode(text)]]));
+    this.#options.persist(new Map([namedValue(HOLDERS, text)]));
   }
 }
