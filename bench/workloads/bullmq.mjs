@@ -19,7 +19,9 @@ export const JOB = {
  * @param {Load} load
  */
 function connectionOf(load) {
-  const redis = new Redis({ host: '127.0.0.1', port: load.nextPort(), maxRetriesPerRequest: null });
+  // Redis answers the request for notifications with an error, and a run with errors does not count.
+  const options = { maxRetriesPerRequest: null, maintNotifications: /** @type {const} */ ('disabled') };
+  const redis = new Redis({ host: '127.0.0.1', port: load.nextPort(), ...options });
   if (!load.waits) return redis;
   /** @type {(() => void)[]} */
   const held = [];
