@@ -1,144 +1,11 @@
 // A line that an operator changes takes effect at the node's next start, once, and never over a newer change.
 import { expect, test } from 'vitest';
-import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
 import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { REPLICATED_SETTING_NAMES, type ReplicatedSettingName } from '../../../src/base/replicated-settings.ts';
-import { makeBootstrapEntry } from '../../../src/engine/machine/bootstrap.ts';
 import { Machine } from '../../../src/engine/machine/machine.ts';
-import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { itemNames, itemText } from '../../../src/features/shards/machine/common-items.ts';
-import { commandFrame } from '../../../src/resp/frame.ts';
-import { ChangedLines } from '../../../src/server/config/changed-lines.ts';
 import { directive } from '../../../src/server/config/directives.ts';
-import { SERVICES } from '../../lib/features.ts';
-import { BOOT, ManualNode } from '../manual-node.ts';
-import { MemoryFiles } from '../memory-files.ts';
-
-const FILE = '/h.conf';
-const NOTE = '/data/lines.json';
-const STEP_MS = 100;
-const ignore = (): void => undefined;
-
-/** Three followers of one log, which commits what they forward when the test says so. */
-class Members {
-  readonly files = [1, 2, 3].map(() => new MemoryFiles());
-  readonly warnings: string[] = [];
-  clusterId = 'c';
-  version: number;
-  lacksSharedItems = false;
-  isRestored = false;
-  readonly #running = new Map<number, ManualNode>();
-  readonly #log: Uint8Array[];
-  #passedMs = 0;
-  #counter = BOOT;
-
-  constructor(lines: string, version = MACHINE_VERSION) {
-    this.version = version;
-    this.edit(1, lines);
-    const { config } = this.#make(1).server.options;
-    const settings = REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const);
-    this.#log = [makeBootstrapEntry({ databases: 16, hashKey: new Uint8Array(16), settings }, 1, version)];
-    for (const id of [1, 2, 3]) this.restart(id, lines);
-  }
-
-  node = (id: number): ManualNode => this.#running.get(id)!;
-  filesOf = (id: number): MemoryFiles => this.files[id - 1]!;
-
-  get maxmemory(): number {
-    return this.node(3).machine.settings.maxmemory;
-  }
-
-  get entries(): number {
-    return this.#log.length;
-  }
-
-  get alerts(): string[] {
-    const services = [...this.#running.values()].flatMap(({ server }) => server.services);
-    const all = services.flatMap((service) => (service instanceof ChangedLines ? service.ownAlerts() : []));
-    return all.map(({ text }) => text).sort();
-  }
-
-  edit(id: number, lines: string): void {
-    this.filesOf(id).contents.set(FILE, `dir /data\nnode-id n${id}\n${lines}\n`);
-  }
-
-  #make(id: number, ...flags: string[]): ManualNode {
-    const warn = (_: object, text: string): void => void this.warnings.push(text);
-    Object.assign(ManualNode, { files: this.filesOf(id), file: FILE, boot: ++this.#counter });
-    ManualNode.serverOptions = {
-      nodeId: id,
-      clusterId: this.clusterId,
-      entropy: { uint32: () => ++this.#counter },
-      logger: { debug: ignore, info: ignore, warn, error: warn },
-      services: [
-        ...SERVICES,
-        () => ({ lacksSharedItems: () => this.lacksSharedItems }),
-        (server) => new ChangedLines(server, this.isRestored),
-      ],
-    };
-    const node = new ManualNode(...flags);
-    Object.assign(ManualNode, { files: undefined, file: undefined, boot: BOOT, serverOptions: {} });
-    node.clock.wallErrorMs = this.#passedMs;
-    return node;
-  }
-
-  /** Replaces a member's process by one that has replayed the log, and has no leader yet. */
-  start(id: number, lines?: string, ...flags: string[]): void {
-    this.#running.delete(id);
-    this.pass(STEP_MS);
-    if (lines !== undefined) this.edit(id, lines);
-    const node = this.#make(id, ...flags);
-    node.state('follower', 0, 1);
-    for (const entry of this.#log) node.commitOther(entry.slice());
-    this.#running.set(id, node);
-  }
-
-  lead(id: number): void {
-    this.node(id).state('follower', (id % 3) + 1, 1);
-  }
-
-  restart(id: number, lines?: string, ...flags: string[]): void {
-    this.start(id, lines, ...flags);
-    this.lead(id);
-    this.commit(id);
-  }
-
-  pass(ms: number): void {
-    this.#passedMs += ms;
-    for (const node of this.#running.values()) node.clock.pass(ms);
-  }
-
-  /** Commits what a member has forwarded. With `crashes`, that member never learns of it. */
-  commit(id: number, crashes = false): void {
-    this.pass(STEP_MS);
-    const node = this.node(id);
-    if (crashes) this.#running.delete(id);
-    for (const forward of node.forwards) {
-      node.outbox.splice(node.outbox.indexOf(forward), 1);
-      this.append(makeEntry(EntryKind.commands, this.version, forward.count, node.clock.wallMs(), forward.records));
-    }
-    this.pass(STEP_MS);
-  }
-
-  append(entry: Uint8Array): void {
-    this.#log.push(entry);
-    for (const node of this.#running.values()) node.commitOther(entry.slice());
-  }
-
-  set(name: string, value: string): void {
-    this.node(3).server.config.set([[name, value]], (error) => expect(error).toBeUndefined());
-    this.commit(3);
-  }
-
-  /** Logs a command of a node itself. */
-  run(...args: readonly (string | number)[]): void {
-    const bytes = commandFrame(args);
-    this.node(3).engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(bytes, 0, bytes.length), ignore);
-    this.commit(3);
-  }
-
-  rewrite = (id: number): string | undefined => this.node(id).server.config.rewrite();
-}
+import { FILE, ignore, Members, NOTE } from './line-members.ts';
 
 test('a rolling restart with the same edit changes the setting once, and so does the next', () => {
   const members = new Members('maxmemory 100');
@@ -275,12 +142,61 @@ test("a line that only repeats the cluster's value makes the other nodes late to
   expect(members.maxmemory).toBe(7);
 });
 
-test("a node that has started since the other member's edit is not late", () => {
+test.each<[string, (members: Members) => unknown]>([
+  ['gets that line', (members) => members.restart(1, 'maxmemory 300')],
+  ['rewrites its file', (members) => members.rewrite(1)],
+  ['sees a CONFIG SET', (members) => members.set('maxmemory', '7')],
+])('a new value counts on a node that has missed an edit, and the others alert until each %s', (_, end) => {
   const members = new Members('maxmemory 100');
+  members.restart(3, '');
   members.restart(1, 'maxmemory 200');
   members.restart(2);
   members.restart(2, 'maxmemory 300');
-  expect(members.maxmemory).toBe(300);
+  expect([members.maxmemory, members.alerts]).toEqual([300, [expect.stringMatching(/of n1 .* is 300, not 200$/)]]);
+  end(members);
+  expect(members.alerts).toEqual([]);
+});
+
+test.each([
+  [[200, 300], [200]],
+  [[200, 100], [200]],
+  [[200, 300, 200, 400], [200, 300, 200, 400]],
+])('after the edits %j, a node that gets %j late changes nothing', (edits, late) => {
+  const members = new Members('maxmemory 100');
+  for (const value of edits) for (const id of [1, 2]) members.restart(id, `maxmemory ${value}`);
+  members.set('maxmemory', '7');
+  members.restart(3);
+  for (const value of late) {
+    members.restart(3, `maxmemory ${value}`);
+    expect([members.maxmemory, members.alerts]).toEqual([7, [expect.stringMatching(`of n3 .* is 7, not ${value}$`)]]);
+  }
+});
+
+test('a node that is behind more edits than the log remembers does not override quietly', () => {
+  const members = new Members('maxmemory 100');
+  for (let value = 200; value < 240; value++) members.restart(1, `maxmemory ${value}`);
+  expect(itemText(members.node(1).machine, 'line', 'setting maxmemory')!.split(' ')).toHaveLength(32);
+  members.restart(3);
+  members.restart(3, 'maxmemory 200');
+  expect(members.alerts).toContainEqual(expect.stringMatching(/of n1 .* is 200, not 239$/));
+});
+
+test('nodes with new data directories can return to an earlier value', () => {
+  const members = new Members('maxmemory 100');
+  for (const value of [200, 300, 200]) for (const id of [1, 2, 3]) members.restart(id, `maxmemory ${value}`);
+  members.clusterId = 'restored';
+  for (const id of [1, 2, 3]) members.restart(id);
+  for (const id of [1, 2, 3]) members.restart(id, 'maxmemory 300');
+  expect([members.maxmemory, members.alerts]).toEqual([300, []]);
+});
+
+test('a node whose line came before the same edit counted has had that edit', () => {
+  const members = new Members('maxmemory 100');
+  members.restart(1, 'maxmemory 200');
+  for (const id of [3, 2, 1]) members.restart(id, 'maxmemory 300');
+  expect([members.maxmemory, members.alerts]).toEqual([300, []]);
+  members.restart(3, 'maxmemory 200');
+  expect(members.maxmemory).toBe(200);
 });
 
 test('an edit that only repeats the last one is late, whenever its node has started', () => {
@@ -335,6 +251,15 @@ test('a CONFIG SET after the start wins, although the line is logged later', () 
   members.commit(1);
   members.restart(2, 'maxmemory 200');
   expect([members.maxmemory, members.alerts.length]).toEqual([7, 2]);
+});
+
+test('a CONFIG SET after the start wins, although the line is logged only after a crash', () => {
+  const members = new Members('maxmemory 100');
+  members.start(1, 'maxmemory 200');
+  members.lead(1);
+  members.set('maxmemory', '7');
+  members.restart(1);
+  expect([members.maxmemory, members.alerts.length]).toEqual([7, 1]);
 });
 
 const CRASHES: Readonly<Record<string, (members: Members) => void>> = {
@@ -496,22 +421,45 @@ test("a standby's lines change nothing but its own backup, also after its promot
   expect([members.maxmemory, members.entries]).toEqual([100, entries]);
 });
 
+/** Gives one shard the items of a kind that are later in the other. */
+function takeLater(taker: Members, giver: Members, kind: 'line' | 'setting'): void {
+  const { machine } = giver.node(3);
+  for (const name of itemNames(machine, kind)) {
+    const [ownMs = 0, timeMs = 0] = [taker, giver].map((one) => one.node(3).machine.stamps.find(kind, name)?.timeMs);
+    if (timeMs > ownMs) taker.run('HOLDFAST', 'SHARDTAKE', kind, name, ownMs, timeMs, itemText(machine, kind, name)!);
+  }
+}
+
+test.each([
+  [true, 7, 1],
+  [false, 200, 0],
+])('the edit of a shard that is cut off; the others have a change that it lacks: %s', (hasChange, value, alerts) => {
+  const [a, b] = [new Members('maxmemory 100'), new Members('maxmemory 100')];
+  if (hasChange) {
+    a.restart(1, 'maxmemory 200');
+    a.set('maxmemory', '7');
+  }
+  b.pass(60_000);
+  b.lacksSharedItems = true;
+  b.restart(1, 'maxmemory 200');
+  b.pass(5000);
+  b.commit(1);
+  expect([b.maxmemory, b.alerts]).toEqual([200, []]);
+  for (const kind of ['line', 'setting'] as const) {
+    takeLater(a, b, kind);
+    takeLater(b, a, kind);
+  }
+  b.lacksSharedItems = false;
+  b.pass(1000);
+  expect([a.maxmemory, b.maxmemory, b.alerts.length]).toEqual([value, value, alerts]);
+});
+
 test("a node waits for the other shards' changes, and is late after an edit there", () => {
   const [a, b] = [new Members('maxmemory 100'), new Members('maxmemory 100')];
   a.restart(1, 'maxmemory 200');
   b.lacksSharedItems = true;
   b.restart(1, 'maxmemory 200');
-  const { machine } = a.node(1);
-  for (const name of itemNames(machine, 'line'))
-    b.run(
-      'HOLDFAST',
-      'SHARDTAKE',
-      'line',
-      name,
-      0,
-      machine.stamps.find('line', name)!.timeMs,
-      itemText(machine, 'line', name)!,
-    );
+  takeLater(b, a, 'line');
   expect(b.node(1).forwards).toEqual([]);
   b.pass(5000);
   b.commit(1);
@@ -522,7 +470,7 @@ test("a node waits for the other shards' changes, and is late after an edit ther
   expect([b.maxmemory, b.alerts.length]).toEqual([100, 2]);
 });
 
-test('a snapshot keeps the last edit of each line', () => {
+test('a snapshot keeps the edits of each line', () => {
   const members = new Members('maxmemory 100');
   members.restart(1, 'maxmemory 200');
   const { machine } = members.node(2);

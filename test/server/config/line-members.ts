@@ -1,0 +1,141 @@
+// Members whose configuration files a test edits, and which it restarts.
+import { expect } from 'vitest';
+import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
+import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
+import { REPLICATED_SETTING_NAMES } from '../../../src/base/replicated-settings.ts';
+import { makeBootstrapEntry } from '../../../src/engine/machine/bootstrap.ts';
+import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { commandFrame } from '../../../src/resp/frame.ts';
+import { ChangedLines } from '../../../src/server/config/changed-lines.ts';
+import { SERVICES } from '../../lib/features.ts';
+import { BOOT, ManualNode } from '../manual-node.ts';
+import { MemoryFiles } from '../memory-files.ts';
+
+export const FILE = '/h.conf';
+export const NOTE = '/data/lines.json';
+const STEP_MS = 100;
+export const ignore = (): void => undefined;
+
+/** Three followers of one log, which commits what they forward when the test says so. */
+export class Members {
+  readonly files = [1, 2, 3].map(() => new MemoryFiles());
+  readonly warnings: string[] = [];
+  /** Number of edits that have taken effect, as the members' logs say. */
+  counted = 0;
+  clusterId = 'c';
+  version: number;
+  lacksSharedItems = false;
+  isRestored = false;
+  readonly #running = new Map<number, ManualNode>();
+  readonly #log: Uint8Array[];
+  #passedMs = 0;
+  #counter = BOOT;
+
+  constructor(lines: string, version = MACHINE_VERSION) {
+    this.version = version;
+    this.edit(1, lines);
+    const { config } = this.#make(1).server.options;
+    const settings = REPLICATED_SETTING_NAMES.map((name) => [name, config.seed()[name]] as const);
+    this.#log = [makeBootstrapEntry({ databases: 16, hashKey: new Uint8Array(16), settings }, 1, version)];
+    for (const id of [1, 2, 3]) this.restart(id, lines);
+  }
+
+  node = (id: number): ManualNode => this.#running.get(id)!;
+  filesOf = (id: number): MemoryFiles => this.files[id - 1]!;
+
+  get maxmemory(): number {
+    return this.node(3).machine.settings.maxmemory;
+  }
+
+  get entries(): number {
+    return this.#log.length;
+  }
+
+  get alerts(): string[] {
+    const services = [...this.#running.values()].flatMap(({ server }) => server.services);
+    const all = services.flatMap((service) => (service instanceof ChangedLines ? service.ownAlerts() : []));
+    return all.map(({ text }) => text).sort();
+  }
+
+  edit(id: number, lines: string): void {
+    this.filesOf(id).contents.set(FILE, `dir /data\nnode-id n${id}\n${lines}\n`);
+  }
+
+  #make(id: number, ...flags: string[]): ManualNode {
+    const warn = (_: object, text: string): void => void this.warnings.push(text);
+    const info = (_: object, text: string): void => void (text.startsWith('a changed line') && this.counted++);
+    Object.assign(ManualNode, { files: this.filesOf(id), file: FILE, boot: ++this.#counter });
+    ManualNode.serverOptions = {
+      nodeId: id,
+      clusterId: this.clusterId,
+      entropy: { uint32: () => ++this.#counter },
+      logger: { debug: ignore, info, warn, error: warn },
+      services: [
+        ...SERVICES,
+        () => ({ lacksSharedItems: () => this.lacksSharedItems }),
+        (server) => new ChangedLines(server, this.isRestored),
+      ],
+    };
+    const node = new ManualNode(...flags);
+    Object.assign(ManualNode, { files: undefined, file: undefined, boot: BOOT, serverOptions: {} });
+    node.clock.wallErrorMs = this.#passedMs;
+    return node;
+  }
+
+  /** Replaces a member's process by one that has replayed the log, and has no leader yet. */
+  start(id: number, lines?: string, ...flags: string[]): void {
+    this.#running.delete(id);
+    this.pass(STEP_MS);
+    if (lines !== undefined) this.edit(id, lines);
+    const node = this.#make(id, ...flags);
+    node.state('follower', 0, 1);
+    for (const entry of this.#log) node.commitOther(entry.slice());
+    this.#running.set(id, node);
+  }
+
+  lead(id: number): void {
+    this.node(id).state('follower', (id % 3) + 1, 1);
+  }
+
+  restart(id: number, lines?: string, ...flags: string[]): void {
+    this.start(id, lines, ...flags);
+    this.lead(id);
+    this.commit(id);
+  }
+
+  pass(ms: number): void {
+    this.#passedMs += ms;
+    for (const node of this.#running.values()) node.clock.pass(ms);
+  }
+
+  /** Commits what a member has forwarded. With `crashes`, that member never learns of it. */
+  commit(id: number, crashes = false): void {
+    this.pass(STEP_MS);
+    const node = this.node(id);
+    if (crashes) this.#running.delete(id);
+    for (const forward of node.forwards) {
+      node.outbox.splice(node.outbox.indexOf(forward), 1);
+      this.append(makeEntry(EntryKind.commands, this.version, forward.count, node.clock.wallMs(), forward.records));
+    }
+    this.pass(STEP_MS);
+  }
+
+  append(entry: Uint8Array): void {
+    this.#log.push(entry);
+    for (const node of this.#running.values()) node.commitOther(entry.slice());
+  }
+
+  set(name: string, value: string): void {
+    this.node(3).server.config.set([[name, value]], (error) => expect(error).toBeUndefined());
+    this.commit(3);
+  }
+
+  /** Logs a command of a node itself. */
+  run(...args: readonly (string | number)[]): void {
+    const bytes = commandFrame(args);
+    this.node(3).engine.submitInternal(RecordKind.command, 0, (builder) => builder.put(bytes, 0, bytes.length), ignore);
+    this.commit(3);
+  }
+
+  rewrite = (id: number): string | undefined => this.node(id).server.config.rewrite();
+}
