@@ -44,7 +44,7 @@ export interface Stamp {
   readonly isDeleted: boolean;
   /** The change came from another shard, and no client has made it here yet. */
   readonly isTaken: boolean;
-  /** Id and value of a line's last edit, with a space between them. */
+  /** Newest edits of a line, as text (src/engine/machine/line-edits.ts). */
   readonly edit?: string | undefined;
 }
 

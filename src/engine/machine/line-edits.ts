@@ -1,12 +1,15 @@
 // Judges the lines that an operator has edited in a member's configuration, when that member logs them at its start
-// (src/server/config/changed-lines.ts). The machine keeps the time, the id and the value of each line's last edit, as a
-// stamp that all shards share.
+// (src/server/config/changed-lines.ts). The machine keeps the newest edits of each line that have counted, in a stamp that
+// shards and standbys share. Its text is, oldest first and joined by spaces:
+//   id,log time,hash of the value,1 if doubtful or else 0
 //
 // What must hold:
 // - An edit counts at most once, however often it is logged.
-// - An edit is late, and changes nothing, if another member's edit of that line has come since its own node's last start.
-// - An edit is late too if it only repeats the value of the last edit, unless its own node has had that one already.
-// - An edit counts as made when its node started, so it replaces no value that a command has given since.
+// - An edit is late, and changes nothing, if its node has missed an edit to the same value, or one that has come since
+//   that node's last start.
+// - An edit that counts although its node may have missed others is doubtful: it could be an old one that no member has
+//   started with. The members whose lines it overrules then alert.
+// - An edit counts as made when its node first started with it, so it replaces no value that a command has given since.
 import {
   assignSetting,
   isBackupSetting,
@@ -15,49 +18,69 @@ import {
   type SettingList,
   type SettingValue,
 } from '../../base/replicated-settings.ts';
+import { sha256Hex } from '../../base/sha.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import type { RoleRules } from '../../commands/rules.ts';
-import { lineName, type Stamps } from '../../commands/stamps.ts';
+import { lineName, SEED_MS, type Stamps } from '../../commands/stamps.ts';
 import type { LineEdit, LineEdits } from './record-codec.ts';
+
+/** Edits that the machine keeps of each line. A forgotten one that comes again is doubtful. */
+const EDITS_MAX = 32;
+const HASH_DIGITS = 16;
+/** Time that wins over every value from the files (Stamps.seededLate), and loses to every command. */
+const AFTER_SEEDS_MS = SEED_MS + 2;
 
 /** A standby has its primary's settings, except those of its own backup. */
 export const heedsLine = (role: RoleRules, setting: string): boolean =>
   role.settingsRefusal === undefined || isBackupSetting(setting);
 
-interface LastEdit {
-  readonly timeMs: number;
+export interface CountedEdit {
   readonly id: string;
-  readonly value: string;
+  readonly timeMs: number;
+  readonly hash: string;
+  readonly isDoubtful: boolean;
 }
 
-/** Returns the last edit of a line that was not late. */
-export function lastEditOf(stamps: Stamps, line: string): LastEdit | undefined {
-  const stamp = stamps.find('line', line);
-  if (stamp?.edit === undefined) return undefined;
-  const [id = '', ...value] = stamp.edit.split(' ');
-  return { timeMs: stamp.timeMs, id, value: value.join(' ') };
+export const valueHash = (value: SettingValue): string => sha256Hex(String(value)).slice(0, HASH_DIGITS);
+
+/** Returns the edits of a line that have counted, oldest first. */
+export function countedEdits(stamps: Stamps, line: string): CountedEdit[] {
+  return (stamps.find('line', line)?.edit?.split(' ') ?? []).map((text) => {
+    const [id = '', timeMs, hash = '', doubt] = text.split(',');
+    return { id, timeMs: Number(timeMs), hash, isDoubtful: doubt === '1' };
+  });
 }
+
+const textOf = ({ id, timeMs, hash, isDoubtful }: CountedEdit): string => [id, timeMs, hash, Number(isDoubtful)].join();
+
+/** Returns the edits behind the last one that `had` names; all of them if it names none. */
+export const missedEdits = (counted: readonly CountedEdit[], had: ReadonlyArray<string | undefined>): CountedEdit[] =>
+  counted.slice(counted.findLastIndex(({ id }) => had.includes(id)) + 1);
 
 /** Returns whether the edit has counted already, or is late. */
-function isVoid({ ids, sinceMs }: LineEdit, value: SettingValue, last: LastEdit): boolean {
-  return ids.includes(last.id) ? last.id === ids.at(-1) : last.timeMs > sinceMs || last.value === String(value);
+function isVoid({ id, had, assumed, sinceMs }: LineEdit, hash: string, counted: readonly CountedEdit[]): boolean {
+  if (counted.some((other) => other.id === id)) return true;
+  return missedEdits(counted, [...had, assumed]).some((other) => other.hash === hash || other.timeMs > sinceMs);
 }
 
 /** Applies a `setting` record that comes from lines. */
-export function applyLineEdits(context: CommandContext, settings: SettingList, { startedMs, edits }: LineEdits): void {
+export function applyLineEdits(context: CommandContext, settings: SettingList, { isCutOff, edits }: LineEdits): void {
   const { logTimeMs, old, role, stamps } = context;
+  // The earliest possible time replaces what this shard knows, and loses to any change of the others that it lacks.
+  const stampMs = isCutOff ? AFTER_SEEDS_MS : logTimeMs;
   for (const [i, [name, value]] of settings.entries()) {
     if (!heedsLine(role, name)) continue;
     if (!isSettingAt(old.version, name) || !isReplicatedSettingValue(old.version, name, value)) continue;
-    const [line, edit] = [lineName('setting', name), edits[i]!];
-    const last = lastEditOf(stamps, line);
-    if (last !== undefined && isVoid(edit, value, last)) continue;
-    stamps.put({ ...stamps.next(logTimeMs, 'line', line), edit: `${edit.ids.at(-1)} ${value}` });
+    const [line, edit, hash] = [lineName('setting', name), edits[i]!, valueHash(value)];
+    const counted = countedEdits(stamps, line);
+    if (isVoid(edit, hash, counted)) continue;
+    counted.push({ id: edit.id, timeMs: logTimeMs, hash, isDoubtful: missedEdits(counted, edit.had).length > 0 });
+    stamps.put({ ...stamps.next(stampMs, 'line', line), edit: counted.slice(-EDITS_MAX).map(textOf).join(' ') });
     // A time in the future comes from another shard's wrong clock, and must not block every edit until then.
     const changedMs = stamps.find('setting', name)?.timeMs ?? 0;
-    if (changedMs > startedMs && changedMs <= logTimeMs) continue;
+    if (changedMs > edit.madeMs && changedMs <= logTimeMs) continue;
     assignSetting(context.settings, name, value);
-    stamps.changed(context, 'setting', name);
+    stamps.put(stamps.next(stampMs, 'setting', name));
   }
   context.reply.ok();
 }

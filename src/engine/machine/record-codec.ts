@@ -30,8 +30,8 @@
 //  setting  u32 count | (u32 length, name, u32 SettingForm, value)…
 //           a value is u53, the absolute value of an integer; from machine version 15 also u32 length, bytes of a text
 //           | from machine version 14, optional: u32 length, hex SHA-256 of the default user's password (empty: none)
-//           | from machine version 18, in its place, if the settings are changed lines: u32 LINE_EDITS | u53 log time of
-//             the node's start | for each setting (u53 LineEdit.sinceMs, u32 length, LineEdit.ids joined by spaces)…
+//           | from machine version 18, in its place, if the settings are changed lines: u32 LINE_EDITS | u32 isCutOff
+//             | for each setting a LineEdit: (u53 madeMs, u53 sinceMs, u32 length, id, assumed and had joined by spaces)…
 //  checkpoint  u53 index of the checkpoint before, 0 for none | u32 low | u32 high: machine digest after that entry
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
 //  pops     from machine version 15 on: u32 PopVerdict | u32 count | (u32 node, u32 boot, u32 session, u32 sequence)…
@@ -228,14 +228,19 @@ export function putPasswordHash(builder: RecordBuilder, hash: string): void {
 
 /** Edit of one line in a member's configuration. */
 export interface LineEdit {
-  /** Log time of the member's start before the edit. */
+  readonly id: string;
+  /** Log times of the member's first start with the edit, and of its start before that. */
+  readonly madeMs: number;
   readonly sinceMs: number;
-  /** Ids of the edits of this line that the member has had, or may have logged. The last one is this edit's. */
-  readonly ids: readonly string[];
+  /** Ids of the earlier edits of this line that the member has had, or may have logged. */
+  readonly had: readonly string[];
+  /** Id of an edit that the member is only assumed to have had; empty if there is none. */
+  readonly assumed: string;
 }
 
 export interface LineEdits {
-  readonly startedMs: number;
+  /** True if the member's shard may lack changes of the other shards. */
+  readonly isCutOff: boolean;
   /** Edits in the order of the record's settings. */
   readonly edits: readonly LineEdit[];
 }
@@ -244,12 +249,13 @@ export interface LineEdits {
 const LINE_EDITS = 0xffff_ffff;
 
 /** Ends a setting record whose values come from changed lines. */
-export function putLineEdits(builder: RecordBuilder, { startedMs, edits }: LineEdits): void {
+export function putLineEdits(builder: RecordBuilder, { isCutOff, edits }: LineEdits): void {
   builder.uint32(LINE_EDITS);
-  builder.uint53(startedMs);
-  for (const { sinceMs, ids } of edits) {
+  builder.uint32(Number(isCutOff));
+  for (const { id, madeMs, sinceMs, had, assumed } of edits) {
+    builder.uint53(madeMs);
     builder.uint53(sinceMs);
-    putText(builder, ids.join(' '));
+    putText(builder, [id, assumed, ...had].join(' '));
   }
 }
 
@@ -257,10 +263,14 @@ export function putLineEdits(builder: RecordBuilder, { startedMs, edits }: LineE
 export function lineEditsAt({ bytes, end }: RecordView, at: number): LineEdits | undefined {
   const reader = new PayloadReader(bytes, at, end);
   if (at === end || reader.uint32() !== LINE_EDITS) return undefined;
-  const startedMs = reader.uint53();
+  const isCutOff = reader.uint32() !== 0;
   const edits: LineEdit[] = [];
-  while (reader.position < end) edits.push({ sinceMs: reader.uint53(), ids: readText(reader).split(' ') });
-  return { startedMs, edits };
+  while (reader.position < end) {
+    const [madeMs, sinceMs] = [reader.uint53(), reader.uint53()];
+    const [id = '', assumed = '', ...had] = readText(reader).split(' ');
+    edits.push({ id, madeMs, sinceMs, had, assumed });
+  }
+  return { isCutOff, edits };
 }
 
 /** Buffers kept for reuse: usually one is at the log while another is filled. */

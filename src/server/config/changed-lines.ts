@@ -7,16 +7,17 @@
 //   edit again, and apply knows whether it has counted.
 // - The note is written before CONFIG REWRITE replaces the file, and then takes both versions of the file for unchanged.
 // - A start counts only once the node has a leader. Until then a wrong edit can be taken back without a trace.
+// - A late line catches up with the earliest missed edit of its value, so that the edits behind that one stay late too.
 // - The lines at a first start are no edits. Only after a restore, a line counts that protects the backup more than the
 //   setting of the restored moment does.
 import type { Alert } from '../../base/alert.ts';
 import { protectsMore } from '../../base/backup-policy.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
-import { REPLICATED_SETTING_NAMES, settingNamesAt, type SettingList } from '../../base/replicated-settings.ts';
+import { isReplicatedSetting, REPLICATED_SETTING_NAMES, settingNamesAt, type SettingList } from '../../base/replicated-settings.ts';
 import { lineName } from '../../commands/stamps.ts';
-import { heedsLine, lastEditOf } from '../../engine/machine/line-edits.ts';
-import { putLineEdits, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
+import { type CountedEdit, countedEdits, heedsLine, missedEdits, valueHash } from '../../engine/machine/line-edits.ts';
+import { type LineEdit, putLineEdits, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import { hasLineEdits } from '../../old/settings.ts';
 import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
@@ -24,6 +25,7 @@ import type { LineKeeper } from './config.ts';
 import {
   editedNote,
   firstNote,
+  type Had,
   type Lines,
   type Note,
   NOTE_FILE,
@@ -34,6 +36,7 @@ import {
 } from './line-note.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'log' | 'monotonicMs' | 'options' | 'services'>;
+type Overruled = ReturnType<Host['options']['config']['overruled']>;
 
 const ID_DIGITS = 16;
 /** Pause before a record or a write that has failed is tried again. */
@@ -113,45 +116,65 @@ export class ChangedLines implements Service, LineKeeper {
       const isFirst = this.#start === undefined;
       this.#start ??= { logMs: engine.logClock.nowMs() - Math.ceil(nowMs - this.#bornMs), ledMs: nowMs };
       this.#note = startedNote(this.#note, Math.max(version, this.#note.version), this.#start.logMs);
-      if (isFirst && this.#followsRestore) this.#editProtectingLines();
+      if (isFirst && this.#followsRestore) this.#editProtectingLines(this.#start.logMs);
     }
     if (this.#record === 'applied') this.#settle(this.#start.logMs);
     if (!engine.isBehind) this.#forgetAgreed();
-    this.#noteHadEdits();
+    this.#assumeEdits();
     if (this.#note !== this.#saved) this.#save();
     if (this.#record === 'sent' || nowMs < this.#resendMs || this.#edited.length === 0) return;
-    const lacksItems = this.#server.services.some((service) => service.lacksSharedItems?.() === true);
-    if (!lacksItems || nowMs - this.#start.ledMs >= SHARDS_MS_MAX) this.#send(this.#start.logMs);
+    const isCutOff = this.#lacksSharedItems;
+    if (!isCutOff || nowMs - this.#start.ledMs >= SHARDS_MS_MAX) this.#send(this.#start.logMs, isCutOff);
   }
 
-  #editProtectingLines(): void {
-    // The restored log may end with an edit to the same value, which must not make these late.
-    this.#noteHadEdits();
+  get #lacksSharedItems(): boolean {
+    return this.#server.services.some((service) => service.lacksSharedItems?.() === true);
+  }
+
+  #update(name: string, line: NotedLine, had?: Had): void {
+    const note = this.#note;
+    this.#note = {
+      ...note,
+      lines: { ...note.lines, [name]: line },
+      had: { ...note.had, ...(had && { [name]: had }) },
+    };
+  }
+
+  #editProtectingLines(startedMs: number): void {
+    // The restored log may have an edit to the same value, which must not make these late.
+    this.#assumeEdits();
     const { engine, options } = this.#server;
-    const lines = { ...this.#note.lines };
-    for (const [name, value] of options.config.givenSettings) {
-      if (!protectsMore(name, Number(value), engine.machine.settings)) continue;
-      lines[lineOf(name)] = { value, sinceMs: this.#note.sinceMs, edits: [this.#newId()] };
-    }
-    this.#note = { ...this.#note, lines };
+    for (const [name, value] of options.config.givenSettings)
+      if (protectsMore(name, Number(value), engine.machine.settings))
+        this.#update(lineOf(name), { value, sinceMs: startedMs, madeMs: startedMs, edits: [this.#newId()] });
   }
 
-  /** Notes the edits in the log that this node's lines have caught up with. */
-  #noteHadEdits(): void {
-    for (const [name, { value, sinceMs, edits }] of Object.entries(this.#note.lines)) {
-      const last = lastEditOf(this.#server.engine.machine.stamps, name);
-      if (edits !== undefined || last?.value !== String(value) || last.timeMs > sinceMs) continue;
-      if (this.#note.had?.[name] !== last.id)
-        this.#note = { ...this.#note, had: { ...this.#note.had, [name]: last.id } };
+  /**
+   * Assumes that a first line has had the last edit to its value before its start, and a line that is ahead the next one.
+   * Otherwise every member could take an edit for missed, and no return to its value would count.
+   */
+  #assumeEdits(): void {
+    for (const [name, line] of Object.entries(this.#note.lines)) {
+      const { value, madeMs = 0, isFirst = false, isAhead = false } = line;
+      if (!isFirst && !isAhead) continue;
+      const equal = this.#missedEdits(name).filter(({ hash }) => hash === valueHash(value));
+      const edit = isAhead ? equal[0] : equal.findLast(({ timeMs }) => timeMs <= madeMs);
+      if (edit === undefined) continue;
+      this.#update(name, { ...line, isAhead: false }, { ...this.#note.had[name], assumed: edit.id });
     }
   }
 
-  #send(startedMs: number): void {
+  #missedEdits(line: string): CountedEdit[] {
+    const { known, assumed } = this.#note.had[line] ?? {};
+    return missedEdits(countedEdits(this.#server.engine.machine.stamps, line), [known, assumed]);
+  }
+
+  #send(startedMs: number, isCutOff: boolean): void {
     const edited = this.#edited;
     const settings = edited.map(({ name, value }) => [name, value] as const);
-    const edits = edited.map(({ name, sinceMs, edits: ids }) => {
-      const had = this.#note.had?.[lineOf(name)];
-      return { sinceMs, ids: had === undefined ? ids : [had, ...ids] };
+    const edits = edited.map(({ name, madeMs = startedMs, sinceMs, edits: ids }): LineEdit => {
+      const { known = '', assumed = '' } = this.#note.had[lineOf(name)] ?? {};
+      return { id: ids.at(-1)!, madeMs, sinceMs, had: [known, ...ids.slice(0, -1)], assumed };
     });
     this.#record = 'sent';
     this.#server.engine.submitInternal(
@@ -159,7 +182,7 @@ export class ChangedLines implements Service, LineKeeper {
       0,
       (builder) => {
         putSettings(builder, settings);
-        putLineEdits(builder, { startedMs, edits });
+        putLineEdits(builder, { isCutOff, edits });
       },
       (error) => {
         // This runs inside apply, which must not wait for the disk, so the note is written later.
@@ -177,45 +200,74 @@ export class ChangedLines implements Service, LineKeeper {
     const { engine, log, options } = this.#server;
     const { role, stamps } = engine.machine;
     const differing = new Set(options.config.overruled().map(({ directive }) => directive));
-    const lines = { ...this.#note.lines };
     for (const { name, value, edits } of this.#edited) {
-      const last = lastEditOf(stamps, lineOf(name));
-      const isOverruled = differing.has(name) && heedsLine(role, name);
-      lines[lineOf(name)] = { value, sinceMs: Math.max(startedMs, last?.timeMs ?? 0), isOverruled };
-      if (last?.id === edits.at(-1) && !differing.has(name))
+      const counted = countedEdits(stamps, lineOf(name));
+      const own = counted.find(({ id }) => id === edits.at(-1));
+      const caughtUp = (...had: Array<string | undefined>): string | undefined =>
+        own?.id ?? missedEdits(counted, [...had, ...edits]).find(({ hash }) => hash === valueHash(value))?.id;
+      const { known, assumed } = this.#note.had[lineOf(name)] ?? {};
+      const reached = caughtUp(known, assumed);
+      const sinceMs = Math.max(startedMs, counted.at(-1)?.timeMs ?? 0);
+      const isOverruled = heedsLine(role, name) && (differing.has(name) || this.#lacksSharedItems);
+      this.#update(
+        lineOf(name),
+        { value, sinceMs, isAhead: reached === undefined, isOverruled },
+        { known: caughtUp(known) ?? known, assumed: reached ?? assumed },
+      );
+      if (own !== undefined && !differing.has(name))
         log.info({ directive: name }, 'a changed line of the configuration now applies to all nodes');
     }
-    this.#note = { ...this.#note, lines };
     this.#record = 'none';
   }
 
-  /** Ends the alert for lines that the cluster has come to agree with. A later CONFIG SET does not raise it again. */
+  /**
+   * Ends the alert for lines that the cluster has come to agree with. A later CONFIG SET does not raise it again. Until
+   * the shards are level, another one may still have a change that wins.
+   */
   #forgetAgreed(): void {
     for (const [name, line] of Object.entries(this.#note.lines)) {
       if (line.isOverruled !== true || this.#overruled.some(({ directive }) => lineOf(directive) === name)) continue;
-      this.#note = { ...this.#note, lines: { ...this.#note.lines, [name]: { ...line, isOverruled: false } } };
+      if (!this.#lacksSharedItems) this.#update(name, { ...line, isOverruled: false });
     }
   }
 
-  get #overruled(): ReturnType<Host['options']['config']['overruled']> {
+  get #overruled(): Overruled {
     const all = this.#server.options.config.overruled();
     return all.filter(({ directive }) => this.#note.lines[lineOf(directive)]?.isOverruled === true);
   }
 
+  /** Returns whether the value in force differs from this node's line through a doubtful edit, and not a command. */
+  #isDoubted(name: string): boolean {
+    const { role, settings } = this.#server.engine.machine;
+    const line = this.#note.lines[lineOf(name)];
+    if (line === undefined || line.edits !== undefined || line.isOverruled === true) return false;
+    if (!isReplicatedSetting(name) || !heedsLine(role, name) || line.value === settings[name]) return false;
+    const missed = this.#missedEdits(lineOf(name));
+    return missed.some(({ isDoubtful }) => isDoubtful) && missed.at(-1)?.hash === valueHash(settings[name]);
+  }
+
   ownAlerts(): readonly Alert[] {
     const { engine, options } = this.#server;
-    const overruled = engine.loading ? [] : this.#overruled;
-    if (overruled.length === 0) return [];
+    if (engine.loading) return [];
     const member = options.config.values['node-id'];
-    const lines = overruled.map(
-      ({ directive, given, inForce }) => `${directive} is ${inForce || '""'}, not ${given || '""'}`,
-    );
+    const told = (overruled: Overruled, what: string): string[] => {
+      const lines = overruled.map(
+        ({ directive, given, inForce }) => `${directive} is ${inForce || '""'}, not ${given || '""'}`,
+      );
+      return lines.length === 0 ? [] : [`${what}: ${lines.join('; ')}`];
+    };
+    const doubted = options.config.overruled().filter(({ directive }) => this.#isDoubted(directive));
+    const texts = [
+      ...told(this.#overruled, `A changed line of ${member} has no effect, since the cluster has a newer change`),
+      ...told(doubted, `A line of ${member} is overruled by that of a member whose configuration may be outdated`),
+    ];
+    if (texts.length === 0) return [];
     return [
       {
         name: 'line-overruled',
         severity: 'warning',
         member,
-        text: `A changed line of ${member} has no effect, since the cluster has a newer change: ${lines.join('; ')}`,
+        text: texts.join('. '),
         advice:
           "If you want the line's value, give it by CONFIG SET. Otherwise correct the line, or run CONFIG REWRITE there",
       },

@@ -1,6 +1,6 @@
 // Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
 // it changes. It is the file `lines.json` in the data directory:
-//   {cluster, version, sinceMs, lines: {"setting maxmemory": {value, sinceMs, edits?, former?, isOverruled?}}, had?}
+//   {cluster, version, sinceMs, lines: {"setting maxmemory": NotedLine}, had: {"setting maxmemory": Had}}
 // A line's name is the kind and the name of its item (src/commands/stamps.ts).
 //
 // Valid: the fields have their types. A note of another cluster counts as none.
@@ -22,10 +22,24 @@ export interface NotedLine {
    * log.
    */
   readonly edits?: readonly string[] | undefined;
+  /** Log time of the node's first start with this value. Absent until that start counts. */
+  readonly madeMs?: number | undefined;
+  /** True if the line is unchanged since the first note that could have it. */
+  readonly isFirst?: boolean | undefined;
+  /** True if the line was edited without effect, and the log has had no such edit since. */
+  readonly isAhead?: boolean | undefined;
   /** Value that the file still has if a crash has interrupted CONFIG REWRITE. */
   readonly former?: LineValue | undefined;
   /** True if the line was edited, and the cluster has had another value ever since. */
   readonly isOverruled?: boolean | undefined;
+}
+
+/** Ids of the last edits in the log that a node's line has had. */
+export interface Had {
+  /** The node has made this edit, or has got its value after it had counted. */
+  readonly known?: string | undefined;
+  /** The line has had this edit's value, but perhaps from an older version of the configuration. */
+  readonly assumed?: string | undefined;
 }
 
 export interface Note {
@@ -35,11 +49,8 @@ export interface Note {
   /** Log time of the node's last start, for lines that are added. */
   readonly sinceMs: number;
   readonly lines: Readonly<Record<string, NotedLine>>;
-  /**
-   * Id of the last edit in the log whose value this node's line has had, by the name of the line. It outlasts the line,
-   * so that a return to that value counts as a new edit.
-   */
-  readonly had?: Readonly<Record<string, string>>;
+  /** Edits by the name of their line. They outlast the line, so that a return to their values counts as a new edit. */
+  readonly had: Readonly<Record<string, Had>>;
 }
 
 const linesOf = (lines: Lines, noted: (name: string, value: LineValue) => NotedLine): Note['lines'] =>
@@ -50,7 +61,8 @@ export const firstNote = (cluster: string, lines: Lines): Note => ({
   cluster,
   version: 0,
   sinceMs: 0,
-  lines: linesOf(lines, (_, value) => ({ value, sinceMs: 0 })),
+  lines: linesOf(lines, (_, value) => ({ value, sinceMs: 0, isFirst: true })),
+  had: {},
 });
 
 /**
@@ -61,7 +73,8 @@ export function editedNote(note: Note, lines: Lines, isCovered: (name: string) =
   const noted = (name: string, value: LineValue): NotedLine => {
     const before = note.lines[name];
     const sinceMs = before?.sinceMs ?? note.sinceMs;
-    if (!isCovered(name) || value === before?.former) return { value, sinceMs };
+    if (!isCovered(name)) return { value, sinceMs, isFirst: true };
+    if (value === before?.former) return { value, sinceMs };
     if (value === before?.value) return { ...before, former: undefined };
     return { value, sinceMs, edits: [...(before?.edits ?? []), newId()] };
   };
@@ -70,8 +83,11 @@ export function editedNote(note: Note, lines: Lines, isCovered: (name: string) =
 
 /** Returns the note of a node that has started at this log time. Edits are still judged by the start before. */
 export function startedNote(note: Note, version: number, startedMs: number): Note {
-  const started = (line: NotedLine): NotedLine =>
-    line.edits === undefined ? { ...line, sinceMs: Math.max(line.sinceMs, startedMs) } : line;
+  const started = (line: NotedLine): NotedLine => ({
+    ...line,
+    sinceMs: line.edits === undefined ? Math.max(line.sinceMs, startedMs) : line.sinceMs,
+    madeMs: line.madeMs ?? startedMs,
+  });
   const lines = Object.fromEntries(Object.entries(note.lines).map(([name, line]) => [name, started(line)]));
   return { ...note, version, sinceMs: startedMs, lines };
 }
@@ -94,14 +110,16 @@ export function parseNote(text: string): Note {
 }
 
 function isNote(value: unknown): value is Note {
-  const { cluster, version, sinceMs, lines, had = {} } = Object(value) as Record<string, unknown>;
+  const { cluster, version, sinceMs, lines, had } = Object(value) as Record<string, unknown>;
   const hasLines = isRecord(lines) && Object.values(lines).every(isNotedLine);
-  const hasIds = isRecord(had) && Object.values(had).every((id) => typeof id === 'string');
+  const hasIds = isRecord(had) && Object.values(had).every(isHad);
   return typeof cluster === 'string' && isCount(version) && isCount(sinceMs) && hasLines && hasIds;
 }
 
+const isHad = (had: unknown): had is Had => isRecord(had) && Object.values(had).every((id) => typeof id === 'string');
+
 function isNotedLine(line: unknown): line is NotedLine {
-  const { value, sinceMs, edits = [''] } = Object(line) as Record<string, unknown>;
+  const { value, sinceMs, madeMs = 0, edits = [''] } = Object(line) as Record<string, unknown>;
   const hasIds = Array.isArray(edits) && edits.length > 0 && edits.every((id) => typeof id === 'string');
-  return (typeof value === 'string' || Number.isSafeInteger(value)) && isCount(sinceMs) && hasIds;
+  return (typeof value === 'string' || Number.isSafeInteger(value)) && isCount(sinceMs) && isCount(madeMs) && hasIds;
 }

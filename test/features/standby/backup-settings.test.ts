@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest';
 import { NO, YES } from '../../../src/base/replicated-settings.ts';
 import type { Stamp } from '../../../src/commands/stamps.ts';
+import { countedEdits } from '../../../src/engine/machine/line-edits.ts';
+import { putLineEdits, putSettings, type RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { logStep } from '../../../src/server/links/steps.ts';
 import { Regions } from './regions.ts';
 
@@ -52,4 +54,25 @@ test.each(['ALL', 'SOME'])("a standby does not take the times of its primary's b
   await regions.pass(100);
   expect([...machine.stamps]).toEqual(expect.arrayContaining([own, stamps[2], stamps[3]]));
   expect(machine.stamps.find('line', 'setting snapshot-retention')).toBeUndefined();
+});
+
+test("a standby gets the edits of its primary's lines, with its copy and after it", async () => {
+  const regions = new Regions();
+  const [a, b] = [regions.add('a'), regions.add('b')];
+  const edit = (id: string, value: number): void => {
+    const write = (builder: RecordBuilder): void => {
+      putSettings(builder, [['maxmemory', value]]);
+      const edits = [{ id, madeMs: a.node.clock.wallMs(), sinceMs: a.node.clock.wallMs(), had: [], assumed: '' }];
+      putLineEdits(builder, { isCutOff: false, edits });
+    };
+    a.node.engine.submitInternal(RecordKind.setting, 0, write, (error) => expect(error).toBeUndefined());
+  };
+  const ids = (): string[] => countedEdits(b.node.machine.stamps, 'setting maxmemory').map(({ id }) => id);
+  edit('first', 1e9);
+  await regions.pass(100);
+  await regions.becomeStandby(b, a);
+  expect(ids()).toEqual(['first']);
+  edit('second', 2e9);
+  await regions.until('the edit', () => ids().length === 2);
+  expect(b.node.machine.settings.maxmemory).toBe(2e9);
 });

@@ -54,7 +54,7 @@ export function itemNames(
 }
 
 /**
- * Returns a user's rules, a library's source, a setting's value, a definition, or a line's last edit; undefined if
+ * Returns a user's rules, a library's source, a setting's value, a definition, or a line's edits; undefined if
  * there is no such item.
  */
 export function itemText(state: ItemState, kind: ItemKind, name: string): string | undefined {

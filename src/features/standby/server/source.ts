@@ -71,7 +71,7 @@ function definitionsFrames(before: ReadonlyMap<string, string>, after: ReadonlyM
 }
 
 /**
- * Returns the command that gives a shard's standby the times of these changes. By those times the shards agree on users
+ * Returns the command that gives a standby the times of these changes. By those times the shards agree on users
  * and libraries, also after a promotion.
  */
 const stampsFrame = (scope: 'ALL' | 'SOME', stamps: readonly Stamp[]): Uint8Array =>
@@ -96,7 +96,7 @@ export class StandbySource implements ApplyObserver {
   #primaryMs = 0;
   /** Definitions as of the backlog's end. */
   #defined = { changes: 0, texts: new Map<string, string>() };
-  /** Stamps of the open record, while a shard keeps a backlog. */
+  /** Stamps of the open record that the backlog will get. */
   #stamped: Stamp[] = [];
   /** Copies by session. */
   readonly #copies = new Map<number, { readonly copy: KeyCopy; readonly ids: IdCopy; askedMs: number }>();
@@ -104,12 +104,17 @@ export class StandbySource implements ApplyObserver {
   constructor(server: Host) {
     this.#server = server;
     server.engine.machine.stamps.onPut = (stamp) => {
-      if (this.#backlog?.isRecording === true && this.#isShard) this.#stamped.push(stamp);
+      if (this.#backlog?.isRecording === true && this.#sends(stamp)) this.#stamped.push(stamp);
     };
   }
 
   get #isShard(): boolean {
     return this.#server.engine.machine.slots.isPartial;
+  }
+
+  /** Every standby needs the edits of lines: after a promotion, it must know which of its own members' edits are late. */
+  #sends({ kind }: Stamp): boolean {
+    return this.#isShard || kind === 'line';
   }
 
   get backlogBytes(): number {
@@ -292,7 +297,8 @@ export class StandbySource implements ApplyObserver {
     this.#endCopy(session);
     const { machine } = this.#server.engine;
     const definitions = definitionsFrames(new Map(), machine.definitions.texts);
-    const stamps = this.#isShard ? [stampsFrame('ALL', [...machine.stamps])] : [];
+    const sent = [...machine.stamps].filter((stamp) => this.#sends(stamp));
+    const stamps = this.#isShard || sent.length > 0 ? [stampsFrame(this.#isShard ? 'ALL' : 'SOME', sent)] : [];
     const commands = [
       ...page,
       settingsFrame(machine),
