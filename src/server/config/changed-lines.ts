@@ -14,7 +14,12 @@ import type { Alert } from '../../base/alert.ts';
 import { protectsMore } from '../../base/backup-policy.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
-import { isReplicatedSetting, REPLICATED_SETTING_NAMES, settingNamesAt, type SettingList } from '../../base/replicated-settings.ts';
+import {
+  isReplicatedSetting,
+  REPLICATED_SETTING_NAMES,
+  settingNamesAt,
+  type SettingList,
+} from '../../base/replicated-settings.ts';
 import { lineName } from '../../commands/stamps.ts';
 import { type CountedEdit, countedEdits, heedsLine, missedEdits, valueHash } from '../../engine/machine/line-edits.ts';
 import { type LineEdit, putLineEdits, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';

@@ -160,7 +160,10 @@ test.each<[string, (members: Members) => unknown]>([
 test.each([
   [[200, 300], [200]],
   [[200, 100], [200]],
-  [[200, 300, 200, 400], [200, 300, 200, 400]],
+  [
+    [200, 300, 200, 400],
+    [200, 300, 200, 400],
+  ],
 ])('after the edits %j, a node that gets %j late changes nothing', (edits, late) => {
   const members = new Members('maxmemory 100');
   for (const value of edits) for (const id of [1, 2]) members.restart(id, `maxmemory ${value}`);
