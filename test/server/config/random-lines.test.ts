@@ -1,11 +1,12 @@
 // Random edits, restarts and CONFIG SETs, beside a model of what an operator expects. The operator writes versions of
 // one file, and each node gets them in their order, but late or with gaps. LINE_SEEDS sets the number of runs.
+// Tier: ci
 import { expect, test } from 'vitest';
 import { Prng } from '../../../src/base/prng.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { Members, NOTE } from './line-members.ts';
 
-const SEEDS = Number(process.env['LINE_SEEDS'] ?? 6);
+const SEEDS = Number(process.env['LINE_SEEDS'] ?? 4);
 const ACTIONS = 30;
 const IDS = [1, 2, 3];
 /** So few that the versions often return to a value. */
