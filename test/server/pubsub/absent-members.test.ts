@@ -1,5 +1,6 @@
 // PUBSUB beside a member that is not connected: it never counts a subscriber less than there may be.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { ManualNode } from '../manual-node.ts';
 import { subscriber, Trio } from './trio.ts';
 
@@ -15,11 +16,26 @@ function led(): Trio {
   return trio;
 }
 
-function ask(trio: Trio, node: ManualNode, ...commands: string[]): string {
+/** Sends commands, and commits what the nodes log for them. `entries` gets those entries. */
+function ask(trio: Trio, node: ManualNode, commands = ['PUBSUB NUMSUB c'], entries: Uint8Array[] = []): string {
   const client = node.connect();
-  client.send(...(commands.length === 0 ? ['PUBSUB NUMSUB c'] : commands));
+  client.send(...commands);
+  trio.carry();
+  for (const each of trio.nodes) {
+    each.clock.pass(1);
+    entries.push(...each.proposals.map(({ entry }) => entry.slice()));
+    each.commitAll();
+  }
   trio.carry();
   return client.take();
+}
+
+/** Lets so much time pass that the third node, which is frozen meanwhile, may count as empty. */
+function freezeThird(trio: Trio): void {
+  const [one, two, three] = trio.nodes;
+  trio.cut(3, 1, 2);
+  for (const node of [one, two]) node.clock.pass(13_000);
+  three.clock.nowMs += 13_000;
 }
 
 test.each(['NUMSUB c', 'SHARDNUMSUB c', 'CHANNELS', 'SHARDCHANNELS', 'NUMPAT'])(
@@ -27,10 +43,10 @@ test.each(['NUMSUB c', 'SHARDNUMSUB c', 'CHANNELS', 'SHARDCHANNELS', 'NUMPAT'])(
   (subcommand) => {
     const trio = led();
     const [one, two, three] = trio.nodes;
-    const command = `PUBSUB ${subcommand}`;
+    const command = [`PUBSUB ${subcommand}`];
     trio.cut(3, 1, 2);
     expect([ask(trio, one, command), ask(trio, two, command)]).toEqual([UNSURE, UNSURE]);
-    expect(ask(trio, one, 'MULTI', command, 'EXEC')).toContain(UNSURE);
+    expect(ask(trio, one, ['MULTI', ...command, 'EXEC'])).toContain(UNSURE);
     expect(ask(trio, three, command)).toMatch(/^-TRYAGAIN members n1, n2 are not connected/);
   },
 );
@@ -128,19 +144,63 @@ test('a node that is cut off lets a subscribe wait for a leader, or closes it', 
 });
 
 test.each([
-  ['closes its subscribers if it was', true],
-  ['keeps its subscribers if it was not', false],
-])('a frozen member %s counted as empty', (_, isCounted) => {
+  ['closes its subscribers if it was counted as empty', true, false],
+  ['closes its subscribers although the node that counted it has restarted', true, true],
+  ['keeps its subscribers if it was not counted as empty', false, false],
+])('a frozen member %s', (_, isCounted, restarts) => {
   const trio = led();
   const [one, two, three] = trio.nodes;
-  const holder = subscriber(three);
-  trio.cut(3, 1, 2);
-  for (const node of [one, two]) node.clock.pass(13_000);
-  three.clock.nowMs += 13_000;
-  if (isCounted) expect(ask(trio, two)).toBe(counted(0));
+  const [holder, bystander] = [subscriber(three), subscriber(one, 'SUBSCRIBE other')];
+  const entries: Uint8Array[] = [];
+  freezeThird(trio);
+  if (isCounted) expect(ask(trio, two, undefined, entries)).toBe(counted(0));
+  if (restarts) trio.restart(2).state('follower', 1, 1);
   trio.mend();
+  for (const entry of entries) three.commitOther(entry);
   trio.pass(1500);
-  expect(holder.closing).toBe(isCounted);
+  expect([holder.closing, bystander.closing]).toEqual([isCounted, false]);
+});
+
+test('a member counts as empty only once the log says so, with one record for each absence', () => {
+  const trio = led();
+  const [one, two] = trio.nodes;
+  for (let absence = 0; absence < 2; absence++) {
+    freezeThird(trio);
+    const clients = [one.connect(), two.connect()];
+    for (const client of clients) client.send('PUBSUB NUMSUB c');
+    trio.pass(100);
+    expect([clients.map((client) => client.take()), one.commitAll()]).toEqual([['', ''], [1]]);
+    trio.carry();
+    expect(clients.map((client) => client.take())).toEqual([counted(0), counted(0)]);
+    const entries: Uint8Array[] = [];
+    expect([ask(trio, two, undefined, entries), entries]).toEqual([counted(0), []]);
+    trio.mend();
+  }
+});
+
+test('a restarted member keeps its subscribers while it replays an earlier absence', () => {
+  const trio = led();
+  const entries: Uint8Array[] = [];
+  freezeThird(trio);
+  ask(trio, trio.nodes[0], undefined, entries);
+  const three = trio.restart(3);
+  trio.mend();
+  const holder = subscriber(three);
+  ManualNode.replayTo = three.machine.appliedIndex + entries.length;
+  onTestFinished(() => void (ManualNode.replayTo = 0));
+  for (const entry of entries) three.commitOther(entry);
+  expect([entries.length, three.engine.loading, holder.closing]).toEqual([1, false, false]);
+});
+
+test("a log of the previous release's version gets no record, so a lost member does not count as empty", () => {
+  ManualNode.othersVersion = MACHINE_VERSION_FLOOR;
+  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
+  const node = ManualNode.leader();
+  node.othersRun(0);
+  node.clock.pass(13_000);
+  const client = node.connect();
+  client.send('PUBSUB NUMSUB c');
+  expect([node.commitAll(), client.take()]).toEqual([[], expect.stringMatching(/^-TRYAGAIN/)]);
 });
 
 test('a member that has stopped cleanly counts as empty at once, until it has been back', () => {
