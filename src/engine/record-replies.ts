@@ -32,6 +32,8 @@ export class RecordReplies implements ApplySink {
   answered = 0;
   /** Takes the records of this process's clients that a pause holds back. Set by the server. */
   onHeld: ((record: RecordView) => void) | undefined;
+  /** Called when the log says that this node was counted as having no subscribers. Set by the server. */
+  onCountedEmpty: (() => void) | undefined;
 
   constructor(options: Options, backlog: ClientBacklog, forwards: OutboundForwards, internal: InternalRecords) {
     this.#options = options;
@@ -66,6 +68,10 @@ export class RecordReplies implements ApplySink {
 
   held(record: RecordView): void {
     if (this.#reached(record)) this.onHeld?.(record);
+  }
+
+  countedEmpty(node: number): void {
+    if (node === this.#options.origin.node) this.onCountedEmpty?.();
   }
 
   begin(record: RecordView): Reply | undefined {

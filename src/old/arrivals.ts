@@ -65,4 +65,7 @@ export const lacksCommand = ({ version }: Log, name: string, isWrite: boolean): 
 export const lacksSomeCommand = ({ version }: Log): boolean =>
   [...COMMAND_VERSIONS.values(), ...WRITE_VERSIONS.values()].some((first) => version < first);
 
+/** Returns whether the log must get no record of the kind `absent`. */
+export const lacksAbsentRecords = ({ version }: Log): boolean => version < 18;
+
 export const lacksType = ({ version }: Log, name: string): boolean => version < (TYPE_VERSIONS.get(name) ?? 1);

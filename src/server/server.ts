@@ -239,6 +239,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#engine = engine;
     this.services = [...this.options.services.map((start) => start(this)), this.pops, this.pause];
     engine.sink.onHeld = (record) => this.pause.held.add(record);
+    engine.sink.onCountedEmpty = () => this.#gaps.countedEmpty();
     engine.machine.scripting.stats = this.stats;
     engine.machine.onCut = this.#cuts.report;
     engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;

@@ -16,6 +16,8 @@ export interface ApplySink extends WaitingSink {
   waits(record: RecordView, timeoutMs: number): void;
   /** Replaces `begin` and `end` for a record that a pause holds back (held-records.ts). */
   held?(record: RecordView): void;
+  /** Takes the Raft id of a member that must close its subscribers (src/server/pubsub/absent-members.ts). */
+  countedEmpty?(node: number): void;
   /** Returns the session whose record runs, for session commands inside EXEC. */
   session(): SessionApi | undefined;
   server(): ServerApi | undefined;

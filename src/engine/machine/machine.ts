@@ -51,7 +51,7 @@ import { bootstrapFrom } from './bootstrap.ts';
 import { confirms, type Divergence, divergenceAfter, isSameDigest, verdictOf } from './checkpoints.ts';
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
 import { holdsBack } from './held-records.ts';
-import { applyEvict, applyExpire, applySettings, stepFailed } from './own-records.ts';
+import { applyAbsent, applyEvict, applyExpire, applySettings, stepFailed } from './own-records.ts';
 import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
 import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
@@ -607,6 +607,8 @@ export class Machine implements MachineHost {
       case RecordKind.pops:
         applyPops(context, record, this.keptPops, () => this.#runCommand(context, index, undefined));
         return;
+      case RecordKind.absent:
+        return applyAbsent(context, record, sink);
       case RecordKind.refused:
         context.reply.error(Buffer.from(record.bytes.subarray(record.payload, record.end)).toString());
         return;

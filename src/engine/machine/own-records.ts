@@ -1,5 +1,5 @@
-// Records that nodes write by themselves: expired and evicted keys, from the leader, and replicated settings, from
-// CONFIG SET or from the leader.
+// Records that nodes write by themselves: expired and evicted keys and absent members, from the leader, and replicated
+// settings, from CONFIG SET or from the leader.
 import { must } from '../../base/assert.ts';
 import {
   assignSetting,
@@ -22,6 +22,7 @@ import { SEED_MS } from '../../commands/stamps.ts';
 import { settingVersion } from '../../old/settings.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
+import type { ApplySink } from './apply-sink.ts';
 import { applyLineEdits } from './line-edits.ts';
 import { lineEditsAt, PayloadReader, readSettings, readText, type RecordView } from './record-codec.ts';
 
@@ -81,6 +82,12 @@ export function applyEvict(context: CommandContext, record: RecordView): void {
     context.dirty++;
   }
   context.listener?.ran(context, 'evicted');
+  context.reply.ok();
+}
+
+/** Reports a member that was counted as having no subscribers. The state does not change. */
+export function applyAbsent(context: CommandContext, record: RecordView, sink: ApplySink): void {
+  sink.countedEmpty?.(new PayloadReader(record.bytes, record.payload, record.end).uint32());
   context.reply.ok();
 }
 

@@ -35,6 +35,7 @@
 //  checkpoint  u53 index of the checkpoint before, 0 for none | u32 low | u32 high: machine digest after that entry
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
 //  pops     from machine version 15 on: u32 PopVerdict | u32 count | (u32 node, u32 boot, u32 session, u32 sequence)…
+//  absent   from machine version 18 on: u32 raft id of a member that PUBSUB counts as having no subscribers
 //  refused  from machine version 2 on: the error, as text, of a forwarded command that the leader did not take
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
@@ -67,6 +68,7 @@ export const RecordKind = {
   unblock: 7,
   refused: REFUSED_KIND,
   pops: 9,
+  absent: 10,
 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 

@@ -8,13 +8,15 @@
 // - The leader vouches for a member only if that has stopped cleanly, or has been away from it, within its own term, for
 //   as long as the slowest member needs to close its subscribers.
 // - It vouches only after a majority has confirmed it. So a node that is itself cut off gets no such answer.
-// - A frozen member closes nothing in time. So a node that has counted a member as empty tells it when it is back, and
-//   the member closes the subscribers that it has had since then.
+// - A frozen member closes nothing in time. So the leader logs its absence before it vouches, and the member closes its
+//   subscribers when it applies that record, or skips it by a snapshot. No other process needs to survive for that.
 import { greatest } from '../../base/extremes.ts';
 import type { MemberVersion } from '../../base/interfaces/link.ts';
+import { RecordKind } from '../../engine/machine/record-codec.ts';
+import { lacksAbsentRecords } from '../../old/arrivals.ts';
 import type { ServerHost } from '../host.ts';
 import type { Outcome } from '../peer-questions.ts';
-import { COUNT, jsonCodec, NOTHING, type Topic } from '../peer-topics.ts';
+import { jsonCodec, NOTHING, type Topic } from '../peer-topics.ts';
 import { LINEARIZABLE } from '../sessions/waiting-reads.ts';
 import { type Gaps, leaderlessMsOf } from './gaps.ts';
 import type { Absences } from './pubsub.ts';
@@ -28,8 +30,6 @@ const isNames = (value: unknown): value is string[] =>
 const EMPTY_TOPIC: Topic<null, string[]> = { name: 'empty-members', question: NOTHING, answer: jsonCodec(isNames) };
 /** Says that the sender has closed its subscribers, and stops. */
 const LEAVES_TOPIC: Topic<null, null> = { name: 'leaves', question: NOTHING, answer: NOTHING };
-/** Says how many milliseconds ago the receiver was last counted as empty. */
-const COUNTED_TOPIC: Topic<number, number> = { name: 'counted-empty', question: COUNT, answer: COUNT, acts: true };
 
 const LEADER_WAIT_MS = 2000;
 /**
@@ -37,6 +37,15 @@ const LEADER_WAIT_MS = 2000;
  * It takes about one unit to notice the loss. The last half covers the replies before the close, and slow clocks.
  */
 const ABSENCE_UNITS = 2.5;
+
+type Respond = (empty: string[]) => void;
+
+/** Member that has been away from the leader for long enough to count as empty. */
+interface Absence {
+  readonly id: number;
+  /** Beginning of the absence within the leader's term, which tells it from the member's earlier ones. */
+  readonly sinceMs: number;
+}
 
 const errorFor = (names: readonly string[]): string =>
   `TRYAGAIN ${names.length === 1 ? `member ${names[0]} is` : `members ${names.join(', ')} are`} not connected, ` +
@@ -51,8 +60,10 @@ export class AbsentMembers implements Absences {
   readonly #awaySinceMs = new Map<number, number>();
   /** Members that have announced their stop in this term, and have not connected again. */
   readonly #leavers = new Set<number>();
-  /** Times at which this node last counted members as empty, until they are told. */
-  readonly #countedMs = new Map<number, number>();
+  /** `sinceMs` of each member's last absence that the log has. */
+  readonly #loggedMs = new Map<number, number>();
+  /** Questions that wait for the record of an absence. */
+  readonly #waiting: Respond[] = [];
   /** Term that this node leads, or 0, and the time at which it has noticed that. */
   #led = { term: 0, sinceMs: 0 };
 
@@ -65,10 +76,6 @@ export class AbsentMembers implements Absences {
       if (this.#leads()) this.#leavers.add(from);
       return null;
     });
-    questions.answerWith(COUNTED_TOPIC, (agoMs) => {
-      gaps.wasCountedEmpty(server.monotonicMs() - agoMs);
-      return agoMs;
-    });
   }
 
   check(absent: readonly string[], done: (error: string | undefined) => void): void {
@@ -77,10 +84,7 @@ export class AbsentMembers implements Absences {
     if (absent.length === 0) return done(undefined);
     const conclude = (empty: readonly string[] = []): void => {
       const unsure = absent.filter((name) => !empty.includes(name));
-      if (unsure.length > 0) return done(errorFor(unsure));
-      for (const { id, name } of this.#others ?? [])
-        if (absent.includes(name)) this.#countedMs.set(id, this.#server.monotonicMs());
-      done(undefined);
+      done(unsure.length > 0 ? errorFor(unsure) : undefined);
     };
     const { leader } = engine;
     if (engine.isLeader) return this.#vouch(conclude);
@@ -94,28 +98,55 @@ export class AbsentMembers implements Absences {
     this.#server.questions.tell(LEAVES_TOPIC, null);
   }
 
-  #vouch(respond: (empty: string[]) => void): void {
-    const server = this.#server;
-    const { reads } = server.engine;
+  #vouch(respond: Respond): void {
+    const { engine } = this.#server;
+    const absence = this.#absences().find(({ id, sinceMs }) => this.#loggedMs.get(id) !== sinceMs);
+    if (absence === undefined || lacksAbsentRecords(engine.machine)) return this.#confirm(respond);
+    if (this.#waiting.push(respond) > 1) return;
+    const logged = (error: string | undefined): void => {
+      if (error === undefined) this.#loggedMs.set(absence.id, absence.sinceMs);
+      for (const each of this.#waiting.splice(0)) {
+        if (error === undefined) this.#vouch(each);
+        else each([]);
+      }
+    };
+    engine.submitInternal(RecordKind.absent, 0, (builder) => builder.uint32(absence.id), this.#outsideApply(logged));
+  }
+
+  /** Responds once a majority has confirmed that this node still leads. */
+  #confirm(respond: Respond): void {
+    const { reads } = this.#server.engine;
     const empty = this.#emptyMembers();
     if (empty.length === 0 || reads.admit(LINEARIZABLE)) return respond(empty);
-    // A ticket's callback may run inside apply.
-    reads.take(LINEARIZABLE, (error) =>
-      server.options.clock.endOfTurn(() =>
-        server.servePeer(() => respond(error === undefined ? this.#emptyMembers() : [])),
-      ),
+    reads.take(
+      LINEARIZABLE,
+      this.#outsideApply((error) => respond(error === undefined ? this.#emptyMembers() : [])),
     );
   }
 
-  #emptyMembers(): string[] {
+  /** Wraps a callback that the engine may call inside apply. */
+  #outsideApply(done: (error: string | undefined) => void): (error: string | undefined) => void {
+    const server = this.#server;
+    return (error) => server.options.clock.endOfTurn(() => server.servePeer(() => done(error)));
+  }
+
+  /** Returns the long absences of members that have not announced their stop. */
+  #absences(): Absence[] {
     if (!this.#leads()) return [];
     const { group, options, profiles } = this.#server;
     const ofOthers = group.others.map(({ id }) => profiles.of(id)?.leaderlessMs ?? 0);
     const dueMs =
       this.#server.monotonicMs() - ABSENCE_UNITS * greatest(ofOthers, leaderlessMsOf(options.config.values));
-    const isEmpty = ({ id }: MemberVersion): boolean =>
-      this.#leavers.has(id) || Math.max(this.#awaySinceMs.get(id) ?? Infinity, this.#led.sinceMs) <= dueMs;
-    return (this.#others ?? []).filter(isEmpty).map(({ name }) => name);
+    return [...this.#awaySinceMs]
+      .map(([id, awayMs]) => ({ id, sinceMs: Math.max(awayMs, this.#led.sinceMs) }))
+      .filter(({ id, sinceMs }) => sinceMs <= dueMs && !this.#leavers.has(id));
+  }
+
+  #emptyMembers(): string[] {
+    if (!this.#leads()) return [];
+    const logged = this.#absences().filter(({ id, sinceMs }) => this.#loggedMs.get(id) === sinceMs);
+    const ids = new Set([...this.#leavers, ...logged.map(({ id }) => id)]);
+    return (this.#others ?? []).filter(({ id }) => ids.has(id)).map(({ name }) => name);
   }
 
   /** Returns whether this node leads, and notes a change of that. */
@@ -140,15 +171,7 @@ export class AbsentMembers implements Absences {
     }
   }
 
-  cron(nowMs: number): void {
+  cron(): void {
     this.#leads();
-    for (const [id, countedMs] of [...this.#countedMs]) {
-      if (this.#awaySinceMs.has(id)) continue;
-      this.#countedMs.delete(id);
-      const answered = ({ absent, silent }: Outcome<number>): void => {
-        if (absent.length + silent.length > 0 && !this.#countedMs.has(id)) this.#countedMs.set(id, countedMs);
-      };
-      this.#server.questions.ask(COUNTED_TOPIC, Math.max(0, Math.ceil(nowMs - countedMs)), answered, { to: [id] });
-    }
   }
 }

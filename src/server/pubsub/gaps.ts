@@ -58,8 +58,7 @@ export class Gaps implements CommandCheck {
   /** True from the start, and from the end of a period without a leader, until this node follows the log. */
   #hasLapsed = true;
   #hasLeft = false;
-  /** Last time at which this node had lapsed, and so had closed its subscribers. */
-  #lapsedMs = -Infinity;
+  #wasCountedEmpty = false;
   /** Clients whose subscribe waits. */
   readonly #stalled = new Set<SessionView>();
   #isListed = false;
@@ -80,6 +79,8 @@ export class Gaps implements CommandCheck {
   /** Call it after apply, before waiting publications are delivered. */
   applied(): void {
     const { engine } = this.#server;
+    if (this.#wasCountedEmpty) this.missed('other members have counted this node as having no subscribers');
+    this.#wasCountedEmpty = false;
     if (engine.takeovers === this.#takeovers) return;
     this.#takeovers = engine.takeovers;
     // A node that still loads has skipped only entries from before its start, or has dropped out, and so has no
@@ -110,7 +111,6 @@ export class Gaps implements CommandCheck {
   /** Ends a lapse once this node follows the log, and lists the check while subscribes wait. */
   #review(): void {
     const server = this.#server;
-    if (this.#hasLapsed) this.#lapsedMs = server.options.clock.monotonicMs();
     this.#hasLapsed &&= !this.#followsLog;
     if (this.takesNoSubscribers === this.#isListed) return;
     this.#isListed = !this.#isListed;
@@ -120,9 +120,12 @@ export class Gaps implements CommandCheck {
     this.#stalled.clear();
   }
 
-  /** Closes the subscribers if this node may have had them when another member counted it as empty. */
-  wasCountedEmpty(atMs: number): void {
-    if (this.#lapsedMs < atMs) this.missed('other members have counted this node as having no subscribers');
+  /**
+   * Notes, inside apply, that other members have counted this node as empty. A record from before the start concerns no
+   * present subscriber, and a node that has dropped out closes them anyway.
+   */
+  countedEmpty(): void {
+    this.#wasCountedEmpty ||= !this.#server.engine.loading;
   }
 
   /** Closes the subscribers, and takes none any more. */

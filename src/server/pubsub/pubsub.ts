@@ -45,7 +45,7 @@ export interface Absences {
   check(absent: readonly string[], done: (error: string | undefined) => void): void;
   leave(): void;
   peersMet(others: readonly MemberVersion[]): void;
-  cron(nowMs: number): void;
+  cron(): void;
 }
 
 export interface PubSubOptions<S> extends Delivery<S> {
@@ -267,7 +267,7 @@ export class PubSub<S extends SessionApi & Subscriber> implements PubSubApi {
   }
 
   cron(nowMs: number): void {
-    this.#options.absentMembers.cron(nowMs);
+    this.#options.absentMembers.cron();
     this.#outbound?.cron(nowMs);
     this.#inbound.cron(nowMs);
     // The subscribers that a publication waited for may have left.

@@ -404,6 +404,7 @@ export class History implements ApplySink {
       case RecordKind.unblock:
         this.#endLost();
         return;
+      case RecordKind.absent:
       case RecordKind.setting:
       case RecordKind.checkpoint:
         return;
