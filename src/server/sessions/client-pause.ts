@@ -202,6 +202,7 @@ export class ClientPause implements PauseApi, Service {
     if (this.#awaitsEnd(session, spec, args) || !session.order.idle) return true;
     this.#early.delete(session);
     const request = pauseBeforeExec(this.#server, session);
+    if (typeof request === 'string') session.transaction.abort(request);
     if (typeof request !== 'object') return false;
     const early: EarlyPause = { endBytes: session.commandEndBytes };
     this.#early.set(session, early);

@@ -13,7 +13,6 @@ import { stopsBefore } from '../info/metrics-source.ts';
 import { sizeOf } from '../memory-gate.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
 import type { ConnectionAdmission } from './connection-admission.ts';
-import { pauseBeforeExec } from './queued-pause.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
@@ -151,8 +150,6 @@ export class CommandGate {
   #changeRefusal(session: SessionView, spec: CommandSpec, args: Args): string | undefined {
     const { transaction } = session;
     if (spec.class === 'session') {
-      const pause = spec.name === 'exec' ? pauseBeforeExec(this.#server, session) : undefined;
-      if (typeof pause === 'string') return pause;
       const runsWrites =
         spec.name === 'exec' ? transaction.hasWrite && !transaction.aborted : spec.flags.includes('write');
       return runsWrites ? this.#writeRefusal(session, spec, args) : undefined;

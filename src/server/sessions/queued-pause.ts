@@ -6,6 +6,8 @@
 import { denialOf } from '../../commands/acl/denials.ts';
 import type { PauseRequest } from '../../commands/api.ts';
 import { pauseRequestOf } from '../../commands/connection/client.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from './session-view.ts';
 
@@ -17,21 +19,24 @@ const TOO_EARLY =
 
 /** Returns the pause that must be in force before this session's EXEC runs, or the error for that EXEC. */
 export function pauseBeforeExec(server: Host, session: SessionView): PauseRequest | string | undefined {
-  const { account, transaction } = session;
-  if (!transaction.hasPause || transaction.aborted) return undefined;
-  const { accounts, options, table } = server;
+  const { transaction } = session;
+  if (transaction.aborted) return undefined;
   let request: PauseRequest | undefined;
-  const isObserved = transaction.some((spec, args) => {
-    if (request !== undefined) return spec.class !== 'write' && spec.group !== 'connection';
-    if (spec.name !== 'pause') return false;
-    // An invalid or forbidden pause gets its error when EXEC runs.
-    const asked = pauseRequestOf(args, options.clock.wallMs());
-    const denial = denialOf(account, table, spec, args, 'multi', accounts.scopeOf(session));
-    if (typeof asked !== 'string' && denial === undefined) request = asked;
-    return false;
-  });
-  if (!isObserved) return undefined;
+  let isObserved = false;
   let orders = 0;
-  const hasSeveral = transaction.some(({ name }) => (name === 'pause' || name === 'unpause') && ++orders > 1);
-  return hasSeveral || transaction.hasWrite || transaction.watchedCount > 0 ? TOO_EARLY : request;
+  for (const [spec, args] of transaction.commands()) {
+    if (spec.name === 'pause' || spec.name === 'unpause') orders++;
+    if (request !== undefined) isObserved ||= spec.class !== 'write' && spec.group !== 'connection';
+    else if (spec.name === 'pause') request = acceptedRequest(server, session, spec, args);
+  }
+  if (!isObserved) return undefined;
+  return orders > 1 || transaction.hasWrite || transaction.watchedCount > 0 ? TOO_EARLY : request;
+}
+
+/** Returns undefined for an invalid or forbidden pause, which gets its error when EXEC runs. */
+function acceptedRequest(server: Host, session: SessionView, spec: CommandSpec, args: Args): PauseRequest | undefined {
+  const { accounts, options, table } = server;
+  const request = pauseRequestOf(args, options.clock.wallMs());
+  const denial = denialOf(session.account, table, spec, args, 'multi', accounts.scopeOf(session));
+  return typeof request !== 'string' && denial === undefined ? request : undefined;
 }

@@ -9,7 +9,6 @@
 // - After an EXEC with session commands, a watch or a preparer, no command is looked at before it is answered.
 // - Every watch is released: by the transaction, when its EXEC is answered, or when the connection closes.
 import type { ReadConsistency } from '../../commands/api.ts';
-import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import { NO_WATCH } from '../../engine/machine/record-codec.ts';
 import type { Watch } from '../../engine/machine/watch-table.ts';
@@ -18,7 +17,7 @@ import type { ServerHost } from '../host.ts';
 import { QueuedCounts } from './queued-counts.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { SessionView } from './session-view.ts';
-import { type QueuedCommands, recordError } from './transaction.ts';
+import { execAbortError, type QueuedCommands, recordError } from './transaction.ts';
 import { LINEARIZABLE, NOT_ADMITTED, type WaitingReads } from './waiting-reads.ts';
 import { type ExecHost, logExec, replyStopped, WatchedExec } from './watched-exec.ts';
 
@@ -105,8 +104,8 @@ export class TransactionRunner {
   exec(reply: Reply, silent: boolean): void {
     const session = this.#session;
     if (session.transaction.aborted) {
+      reply.error(session.transaction.abortError);
       session.transaction.discard();
-      reply.error(Errors.execAbort);
       return;
     }
     const queued = session.transaction.take();
@@ -114,7 +113,7 @@ export class TransactionRunner {
     const error = queued.hasWrite ? recordError(queued.payloadBytes) : undefined;
     if (error !== undefined) {
       watch?.release();
-      reply.error(`EXECABORT Transaction discarded because of: ${error.slice(4)}`);
+      reply.error(execAbortError(error));
       return;
     }
     const state = watch?.state() ?? 'unchanged';

@@ -8,6 +8,7 @@ import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { ServerApi, SessionApi, SubscriptionQuery } from '../../commands/api.ts';
 import { NO_SLOT } from '../../commands/cluster/slots.ts';
+import { Errors } from '../../commands/errors.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { RecordBuilder, WatchedKey } from '../../engine/machine/record-codec.ts';
 import type { Watch } from '../../engine/machine/watch-table.ts';
@@ -40,6 +41,9 @@ export function recordError(bytes: number): string | undefined {
     : undefined;
 }
 
+export const execAbortError = (reason: string): string =>
+  `EXECABORT Transaction discarded because of: ${reason.replace(/^ERR /, '')}`;
+
 /** Returns the command as the log must have it, or its error. */
 export function loggedForm(
   { forLog }: CommandSpec,
@@ -71,6 +75,8 @@ export class Transaction {
   active = false;
   /** A queued command was refused, so EXEC will be too. */
   aborted = false;
+  /** Error that has aborted the transaction, if no queued command has got it as its reply. */
+  #abortReason: string | undefined = undefined;
   count = 0;
   bytes = 0;
   #specs: CommandSpec[] = [];
@@ -133,9 +139,12 @@ export class Transaction {
     }
     this.discard();
     // A client that follows MOVED must recognize it.
-    return /^(?:MOVED|CROSSSLOT) /.test(text)
-      ? text
-      : `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`;
+    return /^(?:MOVED|CROSSSLOT) /.test(text) ? text : execAbortError(text);
+  }
+
+  /** Reply to the EXEC of an aborted transaction. */
+  get abortError(): string {
+    return this.#abortReason === undefined ? Errors.execAbort : execAbortError(this.#abortReason);
   }
 
   begin(): void {
@@ -144,8 +153,9 @@ export class Transaction {
     this.counts = undefined;
   }
 
-  abort(): void {
+  abort(reason?: string): void {
     this.aborted = true;
+    this.#abortReason = reason;
   }
 
   queue(spec: CommandSpec, bytes: Uint8Array, start: number, end: number): void {
@@ -183,13 +193,20 @@ export class Transaction {
     });
   }
 
+  /** Yields the queued commands. The arguments are valid only until the next one. */
+  *commands(): Generator<readonly [CommandSpec, Args]> {
+    const args = new Args();
+    let at = 0;
+    for (const spec of this.#specs) {
+      at = parseMultibulk(args, this.#queued, at, this.bytes, 0x7fff_ffff, 0x7fff_ffff);
+      yield [spec, args];
+    }
+  }
+
   /** Returns what the queued commands ask the other nodes. */
   queries(): SubscriptionQuery[] {
     const queries: SubscriptionQuery[] = [];
-    this.some((spec, args) => {
-      if (spec.asksNodes !== undefined) queries.push(spec.asksNodes(args));
-      return false;
-    });
+    for (const [spec, args] of this.commands()) if (spec.asksNodes !== undefined) queries.push(spec.asksNodes(args));
     return queries;
   }
 
@@ -212,6 +229,7 @@ export class Transaction {
   discard(): void {
     this.active = false;
     this.aborted = false;
+    this.#abortReason = undefined;
     this.count = 0;
     this.bytes = 0;
     this.#specs = [];
