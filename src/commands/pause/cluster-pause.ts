@@ -18,6 +18,8 @@ export interface Pause {
   readonly untilMs: number;
   /** Id of the cut-over that relies on this pause, or ''. It ends with the pause, so it proves that there was no gap. */
   readonly cutOver: string;
+  /** Deadline of CLIENT PAUSE alone, or 0; set only during a cut-over, whose end must not shorten that pause. */
+  readonly clientsUntilMs?: number;
 }
 
 /** Returns the pause that results from a new one beside the present one. */
@@ -26,6 +28,9 @@ export const joined = (present: Pause | undefined, added: Pause): Pause => ({
   untilMs: Math.max(present?.untilMs ?? 0, added.untilMs),
   cutOver: added.cutOver || (present?.cutOver ?? ''),
 });
+
+const clientsUntilMsOf = (pause: Pause | undefined): number =>
+  (pause?.cutOver === '' ? pause.untilMs : pause?.clientsUntilMs) ?? 0;
 
 type KnownCode = Parameters<NonNullable<CommandDeclaration['writesWhen']>>[1];
 
@@ -45,7 +50,8 @@ const isPause = (value: unknown): value is Pause =>
   isRecord(value) &&
   (value['mode'] === 'write' || value['mode'] === 'all') &&
   isCount(value['untilMs']) &&
-  typeof value['cutOver'] === 'string';
+  typeof value['cutOver'] === 'string' &&
+  isCount(value['clientsUntilMs'] ?? 0);
 
 const areProcesses = (value: unknown): value is Process[] =>
   Array.isArray(value) && value.every((one) => Array.isArray(one) && one.length === 2 && one.every(isCount));
@@ -65,7 +71,18 @@ export class ClusterPause implements MachinePart {
 
   begin(mode: PauseMode, durationMs: number, cutOver = ''): void {
     const untilMs = Math.min(this.#log.timeMs + durationMs, Number.MAX_SAFE_INTEGER);
-    if (durationMs > 0) this.present = joined(this.present, { mode, untilMs, cutOver });
+    if (durationMs <= 0) return;
+    const added = { mode, untilMs, cutOver };
+    const clientsUntilMs = Math.max(clientsUntilMsOf(this.present), clientsUntilMsOf(added));
+    const pause = joined(this.present, added);
+    this.present = pause.cutOver === '' ? pause : { ...pause, clientsUntilMs };
+  }
+
+  /** Ends the pause of a cut-over, and leaves what CLIENT PAUSE has asked for. */
+  endCutOver(): void {
+    const { present } = this;
+    this.present = present && { mode: present.mode, untilMs: clientsUntilMsOf(present), cutOver: '' };
+    this.endIfDue();
   }
 
   end(): void {
@@ -97,7 +114,8 @@ export class ClusterPause implements MachinePart {
 
   get digestText(): string {
     const { present } = this;
-    const pauseText = present === undefined ? '' : `pause=${present.mode},${present.untilMs},${present.cutOver};`;
+    const cutOver = present?.cutOver && `${present.cutOver},${clientsUntilMsOf(present)}`;
+    const pauseText = present === undefined ? '' : `pause=${present.mode},${present.untilMs},${cutOver};`;
     return this.#holders.length === 0 ? pauseText : `${pauseText}pause-holders=${this.#holders.join(' ')};`;
   }
 

@@ -84,6 +84,23 @@ test.each([
     expect(textOf(a, `HOLDFAST CUTOVER ${order}`)).toContain('clients may have written');
 });
 
+test.each([
+  ['before', ['CLIENT PAUSE 1000 WRITE', 'HOLDFAST CUTOVER BEGIN one 60000']],
+  ['during', ['HOLDFAST CUTOVER BEGIN one 60000', 'CLIENT PAUSE 1000 WRITE']],
+])('a CLIENT PAUSE from %s a cut-over keeps its own deadline when that is called off', async (_, orders) => {
+  const regions = new Regions();
+  const a = regions.add('a');
+  for (const order of orders) a.ask(order);
+  expect(reloaded(a.node.machine).digest()).toEqual(a.node.machine.digest());
+  a.ask('HOLDFAST CUTOVER CANCEL one');
+  const writer = a.node.connect();
+  writer.send('SET k 1');
+  a.commit();
+  expect(writer.take()).toBe('');
+  await regions.pass(1200);
+  expect(writer.take()).toBe('+OK\r\n');
+});
+
 test('a cut-over can take back its own end, and no earlier one', () => {
   const a = new Regions().add('a');
   cutOver(a);

@@ -39,7 +39,7 @@ function cutOver(context: CommandContext): string | undefined {
   const id = args.latin1(3);
   const [isPaused, isFinished] = [pause.present?.cutOver === id, clusterRole.state.cutOver?.id === id];
   if (args.is(2, 'CANCEL')) {
-    if (isPaused) pause.end();
+    if (isPaused) pause.endCutOver();
     if (isFinished) clusterRole.setCutOver(undefined);
     return undefined;
   }
@@ -49,7 +49,7 @@ function cutOver(context: CommandContext): string | undefined {
   if (args.is(2, 'FINISH')) {
     // An earlier cut-over keeps its id, so that this one cannot cancel it.
     clusterRole.setCutOver({ id: clusterRole.state.cutOver?.id ?? id, target: args.latin1(4) });
-    pause.end();
+    pause.endCutOver();
     return undefined;
   }
   pause.begin('write', args.integer(4), id);
