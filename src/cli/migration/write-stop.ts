@@ -113,32 +113,42 @@ class NodePauses implements WriteStop {
   }
 }
 
+interface Cluster {
+  /** Members with data. */
+  readonly members: readonly RespAddress[];
+  /**
+   * Ids of the cut-over, the present one last. A BEGIN without a definite answer uses up its id: it may be applied much
+   * later, after the pause has ended, and would then hide that clients have written.
+   */
+  readonly ids: string[];
+}
+
 /** Stop of a Holdfast cluster, or of all shards. It needs only a majority of each, and survives their restarts. */
 class LoggedStop implements WriteStop {
   readonly connections = [];
-  /** Members with data, for each cluster. */
-  readonly #clusters: ReadonlyArray<readonly RespAddress[]>;
+  readonly #clusters: readonly Cluster[];
   readonly #kept: KeptConnections;
-  readonly #id = randomUUID();
   #mayBeFinished = false;
 
   constructor(clusters: ReadonlyArray<readonly RespAddress[]>, kept: KeptConnections) {
-    this.#clusters = clusters;
+    this.#clusters = clusters.map((members) => ({ members, ids: [randomUUID()] }));
     this.#kept = kept;
   }
 
   /** Gives an order to one member after another, until one has taken it. A member that only waits for pops is kept. */
-  async #order(members: readonly RespAddress[], action: string, ...rest: [] | [Arg]): Promise<void> {
+  async #order({ ids, members }: Cluster, action: string, ...rest: [] | [Arg]): Promise<void> {
     const startedMs = performance.now();
     let msMax = ORDER_MS_MAX;
     let cause: unknown;
     for (let turn = 0; ;) {
+      let client: RespClient | undefined;
       try {
-        const client = await this.#kept.to(members[turn % members.length]!);
-        await client.ask('HOLDFAST', 'CUTOVER', action, this.#id, ...rest); // at most 1: a time or a name
+        client = await this.#kept.to(members[turn % members.length]!);
+        await client.ask('HOLDFAST', 'CUTOVER', action, ids.at(-1)!, ...rest); // at most 1: a time or a name
         return;
       } catch (thrown) {
         if (!isPassing(thrown)) throw thrown;
+        if (action === 'BEGIN' && client !== undefined && isUncertain(thrown)) ids.push(randomUUID());
         // Any member can take the order, so an answer says more than a member that cannot be reached.
         if (thrown instanceof CommandRefused || !(cause instanceof CommandRefused)) cause = thrown;
         if (awaitsPops(thrown)) msMax = POPS_MS_MAX;
@@ -151,7 +161,7 @@ class LoggedStop implements WriteStop {
 
   /** Throws only when all clusters have answered, so that no order can overtake a CANCEL. */
   async #orderAll(action: string, arg: Arg): Promise<void> {
-    const results = await Promise.allSettled(this.#clusters.map((members) => this.#order(members, action, arg)));
+    const results = await Promise.allSettled(this.#clusters.map((cluster) => this.#order(cluster, action, arg)));
     const failed = results.find((each) => each.status === 'rejected');
     if (failed !== undefined) throw failed.reason;
   }
@@ -183,10 +193,13 @@ class LoggedStop implements WriteStop {
     const outcome = this.#mayBeFinished
       ? 'may be refused until you send HOLDFAST WRITABLE'
       : `may wait for up to ${SHORT_PAUSE_MS / 1000} s more`;
-    const cancel = (members: readonly RespAddress[]): Promise<string[]> =>
-      this.#order(members, 'CANCEL').then(
+    const cancelAll = async ({ ids, members }: Cluster): Promise<void> => {
+      for (const id of ids.toReversed()) await this.#order({ ids: [id], members }, 'CANCEL');
+    };
+    const cancel = (cluster: Cluster): Promise<string[]> =>
+      cancelAll(cluster).then(
         () => [],
-        (error: unknown) => [`writes at ${addressText(members[0]!)} ${outcome}: ${errorText(error)}`],
+        (error: unknown) => [`writes at ${addressText(cluster.members[0]!)} ${outcome}: ${errorText(error)}`],
       );
     return (await Promise.all(this.#clusters.map(cancel))).flat();
   }
@@ -194,5 +207,8 @@ class LoggedStop implements WriteStop {
 
 const isPassing = (thrown: unknown): boolean =>
   thrown instanceof CommandRefused ? PASSING.test(thrown.reply) : thrown instanceof OperationalError;
+
+const isUncertain = (thrown: unknown): boolean =>
+  !(thrown instanceof CommandRefused) || thrown.reply.startsWith('UNCERTAIN ');
 
 const awaitsPops = (thrown: unknown): boolean => thrown instanceof CommandRefused && thrown.reply.startsWith('KEPT ');

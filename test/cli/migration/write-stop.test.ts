@@ -7,6 +7,7 @@ import { checkReplicatedMaster } from '../../../src/cli/migration/check/replicat
 import type { KeptConnections } from '../../../src/cli/migration/kept-connections.ts';
 import { writeStopFor } from '../../../src/cli/migration/write-stop.ts';
 import { type Arg, CommandRefused, type RespAddress, RespClient } from '../../../src/client/resp-client.ts';
+import { Regions } from '../../features/standby/regions.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 
 const POPS_KEPT = 'KEPT popped elements are still unconfirmed';
@@ -53,6 +54,26 @@ test.each([
   ['CLUSTERDOWN no majority', /CLUSTERDOWN no majority$/],
 ])('a cut-over that fails for "%s" names that cause, and not a dead follower', async (error, reason) => {
   expect(await begun(withDead(2, error).kept)).toMatch(reason);
+});
+
+test('a BEGIN that arrives late does not hide that clients have written during the cut-over', async () => {
+  const source = new Regions().add('a');
+  let late: string | undefined;
+  const client = {
+    askText: (_info: string, section: string) => Promise.resolve(source.node.server.info(undefined, [section])),
+    ask: (...args: readonly Arg[]) => {
+      if (args[1] !== 'CUTOVER') return Promise.resolve({ kind: 'array', items: [] });
+      const reply = late === undefined ? 'UNCERTAIN no leader' : JSON.stringify(source.ask(args.join(' ')));
+      late ??= args.join(' ');
+      return reply === '"OK"' ? Promise.resolve() : Promise.reject(new CommandRefused(reply, reply));
+    },
+  };
+  const stop = await writeStopFor([LIVE], true, { to: () => Promise.resolve(client) } as unknown as KeptConnections);
+  if (typeof stop === 'string') throw new Error(stop);
+  expect(await stop.begin()).toBeUndefined();
+  expect(['CLIENT UNPAUSE', 'SET k 1', late!].map((command) => source.ask(command))).toEqual(['OK', 'OK', 'OK']);
+  await expect(stop.finish('new:6379')).rejects.toThrow('clients may have written');
+  expect([await stop.release(), source.ask('SET k 2')]).toEqual([[], 'OK']);
 });
 
 test('the check needs no other member of a source whose log takes the cut-over', async () => {

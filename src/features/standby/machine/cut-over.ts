@@ -4,7 +4,7 @@
 // What must hold:
 // - FINISH succeeds only if one pause has lasted since BEGIN, so the target lacks no write that a client was told of.
 // - Until FINISH, nothing outlasts the pause. Writes therefore resume by themselves if the process is killed.
-// - Each order may be repeated, since its reply can be lost.
+// - Each order may be repeated, since its reply can be lost. A BEGIN that may still be under way needs a new id.
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
