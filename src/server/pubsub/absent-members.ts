@@ -21,7 +21,10 @@ import { LINEARIZABLE } from '../sessions/waiting-reads.ts';
 import { type Gaps, leaderlessMsOf } from './gaps.ts';
 import type { Absences } from './pubsub.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'questions' | 'servePeer'>;
+type Host = Pick<
+  ServerHost,
+  'after' | 'engine' | 'group' | 'monotonicMs' | 'options' | 'profiles' | 'questions' | 'servePeer'
+>;
 
 const isNames = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((name) => typeof name === 'string');
@@ -63,7 +66,8 @@ export class AbsentMembers implements Absences {
   /** `sinceMs` of each member's last absence that the log has. */
   readonly #loggedMs = new Map<number, number>();
   /** Questions that wait for the record of an absence. */
-  readonly #waiting: Respond[] = [];
+  readonly #waiting = new Set<Respond>();
+  #isLogging = false;
   /** Term that this node leads, or 0, and the time at which it has noticed that. */
   #led = { term: 0, sinceMs: 0 };
 
@@ -102,10 +106,17 @@ export class AbsentMembers implements Absences {
     const { engine } = this.#server;
     const absence = this.#absences().find(({ id, sinceMs }) => this.#loggedMs.get(id) !== sinceMs);
     if (absence === undefined || lacksAbsentRecords(engine.machine)) return this.#confirm(respond);
-    if (this.#waiting.push(respond) > 1) return;
+    this.#waiting.add(respond);
+    this.#server.after(LEADER_WAIT_MS, () => {
+      if (this.#waiting.delete(respond)) respond([]);
+    });
+    if (this.#isLogging) return;
+    this.#isLogging = true;
     const logged = (error: string | undefined): void => {
+      this.#isLogging = false;
       if (error === undefined) this.#loggedMs.set(absence.id, absence.sinceMs);
-      for (const each of this.#waiting.splice(0)) {
+      for (const each of [...this.#waiting]) {
+        this.#waiting.delete(each);
         if (error === undefined) this.#vouch(each);
         else each([]);
       }
