@@ -345,7 +345,7 @@ test.skipIf(oracleMissing !== undefined)(
     await restarted.kill9();
     restarted.start();
     await cluster.waitReady();
-    for (const node of cluster.nodes)
+    for (const node of new Set([restarted, ...cluster.nodes]))
       await expect(node.ask('SET', 'late', 1)).rejects.toThrow(/READONLY .*HOLDFAST WRITABLE/);
     const status = await runHoldfast(['status', '--to', `127.0.0.1:${restarted.port}`]);
     expect(status.output).toContain(`cut over to 127.0.0.1:${target.port}`);
