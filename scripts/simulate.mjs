@@ -2,7 +2,8 @@
 //
 //   npm run simulate -- [--seed N [--count N]] [--seconds N] [--operations N --faults N] [--nodes 3|5]
 //                       [--shards] [--standby] [--founding] [--documents] [--tier] [--odd-member | --sick] [--order]
-//                       [--pops] [--pauses] [--priorities] [--clocks MODE] [--options JSON] [--trace] [--commit-check]
+//                       [--pops] [--pauses] [--cut-overs] [--priorities] [--clocks MODE] [--options JSON] [--trace]
+//                       [--commit-check]
 //   npm run simulate -- --kept
 //   npm run simulate -- --bugs [TEXT]
 //
@@ -22,7 +23,8 @@
 //   reads, and clocks stop. `lease`: clocks run. `stopped-lease`: clocks stop, and the seeds must find a stale read.
 // --order adds long pipelines on followers, and checks of the rules of order, to every run of a single cluster.
 // --pops adds workers of job queues, some of which `reliable-pops` covers, to a single cluster.
-// --pauses adds an operator who pauses the writes of all members to a single cluster.
+// --pauses adds an operator who pauses the writes of all members: to a single cluster, or with --shards or --standby.
+// --cut-overs adds that operator and the cut-overs of exports to a single cluster.
 // --bugs injects each seeded bug (with TEXT in its name) in turn, and allows a minute of fresh seeds to find it.
 // --trace prints every event of one seed. --commit-check refuses to run with uncommitted changes, so that anybody can
 // reproduce a failing seed.
@@ -56,6 +58,7 @@ const { values, positionals } = parseArgs({
     order: { type: 'boolean', default: false },
     pops: { type: 'boolean', default: false },
     pauses: { type: 'boolean', default: false },
+    'cut-overs': { type: 'boolean', default: false },
     kept: { type: 'boolean', default: false },
     bugs: { type: 'boolean', default: false },
     'one-bug': { type: 'string' },
@@ -96,12 +99,14 @@ if (values.sick) options.sick = true;
 if (values.priorities) options.priorities ??= true;
 if (values.clocks !== undefined) options.clocks = values.clocks;
 if (values.order) options.order = true;
-if (values.pauses) options.pauses ??= true;
-if (
-  options.pauses &&
-  ['shards', 'standby', 'founding', 'documents', 'oddMember', 'sick'].some((name) => options[name])
-) {
-  console.error('--pauses goes only with --tier, --order and --pops');
+if (values['cut-overs']) options.cutOvers = true;
+if (values.pauses || options.cutOvers) options.pauses ??= true;
+if (options.pauses && ['founding', 'documents', 'oddMember', 'sick'].some((name) => options[name])) {
+  console.error('--pauses and --cut-overs go with none of --founding, --documents, --odd-member and --sick');
+  process.exit(2);
+}
+if (options.cutOvers && (options.shards || options.standby)) {
+  console.error('--cut-overs goes with neither --shards nor --standby');
   process.exit(2);
 }
 if (values.pops) options.pops ??= true;

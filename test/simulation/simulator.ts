@@ -178,6 +178,8 @@ export interface RunOptions extends Sizes {
   readonly pops?: true | PopsMode;
   /** If set, an operator pauses the writes of all members; `calm`: in a run without faults. */
   readonly pauses?: true | 'calm';
+  /** If true, exports cut a single cluster over, beside the pauses. */
+  readonly cutOvers?: boolean;
   /** Witnesses; false: none. If absent, the seed chooses; none in runs with seeded bugs. */
   readonly logOnly?: WitnessProfile | false;
   /** If set, the members have priorities. With true the seed chooses them. */
@@ -326,6 +328,7 @@ export class Simulator {
       (entry) => {
         this.members.committed(entry);
         this.part?.committed(entry);
+        this.pauses.committed();
       },
     );
     this.checker.persistChecks = bugs?.withoutPersistChecks !== true;
@@ -492,6 +495,7 @@ export class Simulator {
         ...(this.order.enabled ? this.order.counts : {}),
         ...this.pops.ledger.counts,
         ...(this.pauses.enabled ? this.pauses.counts : {}),
+        ...this.pauses.cutOvers?.counts,
         ...(this.fatal.enabled ? this.fatal.counts : {}),
         ...(this.tiers.enabled ? this.tiers.counts : {}),
         ...(this.odd.enabled ? this.odd.counts : {}),

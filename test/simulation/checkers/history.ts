@@ -102,6 +102,11 @@ export interface LogWatcher {
   ownCommand(args: readonly string[]): void;
   /** Called for each record that a pause holds back. */
   held(): void;
+  /** Takes an operator's subcommand of HOLDFAST. */
+  ordered(args: readonly string[], reply: Plain): void;
+  /** Called when apply refuses a client's write with READONLY. */
+  refused(operation: Operation): void;
+  recordApplied(): void;
 }
 
 /** Errors that guarantee that nothing was applied. */
@@ -193,6 +198,10 @@ export class History implements ApplySink {
 
   get digest(): string {
     return digestText(this.#machine.digest());
+  }
+
+  get dataDigest(): string {
+    return digestText(this.#machine.keyspace.digest());
   }
 
   /** Log time of the newest entry that a node has applied. */
@@ -374,6 +383,7 @@ export class History implements ApplySink {
       throw new Violation('machine', `a record of kind ${record.kind} has no reply`);
     this.model.advance(this.#entryTimeMs);
     this.#record(record, reply);
+    this.watcher?.recordApplied();
     this.#notifyWaiting();
     this.#keyCounts[this.model.position] = this.#machine.keyspace.database(0).size;
   }
@@ -396,10 +406,10 @@ export class History implements ApplySink {
         this.#exec(record, reply!);
         return;
       case RecordKind.expire:
-        this.#expire(record);
+        if (this.#takesWrites) this.#expire(record);
         return;
       case RecordKind.evict:
-        this.#evict(record);
+        if (this.#takesWrites) this.#evict(record);
         return;
       case RecordKind.unblock:
         this.#endLost();
@@ -414,6 +424,11 @@ export class History implements ApplySink {
     }
   }
 
+  /** False after a cut-over, when keys are neither expired nor evicted. */
+  get #takesWrites(): boolean {
+    return this.#machine.role.writeRefusal === undefined;
+  }
+
   /** Forgets the waits that have ended without a reply. */
   #endLost(): void {
     const known = new Set([
@@ -425,6 +440,8 @@ export class History implements ApplySink {
 
   #command(record: RecordView, args: readonly string[], reply: Plain): void {
     const payload = latin1(record.bytes, record.payload, record.end);
+    if (args[0] === 'HOLDFAST' && this.watcher !== undefined) return this.watcher.ordered(args, reply);
+    if (isReadOnly(reply) && this.watcher !== undefined) return this.watcher.refused(this.#unapplied(record, payload));
     // A script is checked at apply, by the memory and replica flags in its record: its first write fails.
     const isRefused = args[0] === 'EVAL' && typeof reply === 'string' && /^-(OOM|NOREPLICAS)/.test(reply);
     const retentionMs = this.#machine.settings['once-retention'] * 1000;
@@ -445,6 +462,7 @@ export class History implements ApplySink {
       reader.skip(reader.uint32());
     }
     const payload = latin1(record.bytes, reader.position, record.end);
+    if (isReadOnly(reply) && this.watcher !== undefined) return this.watcher.refused(this.#unapplied(record, payload));
     // The client's node vouches for its watch, and sends a record again that it has seen aborted.
     const isVouchedFor = this.judges && !this.#mayBeWrong(originOf(record));
     if (reply === null) {
@@ -708,6 +726,8 @@ function describe(operation: Operation): string {
   const commands = operation.commands.map((args) => args.join(' ').slice(0, 60)).join('; ');
   return `${operation.kind} ${operation.id} (${commands}; session ${operation.session.origin}, sent at ${operation.invokedMs.toFixed(1)})`;
 }
+
+const isReadOnly = (reply: Plain): boolean => typeof reply === 'string' && /^-(?:EXECABORT .*)?READONLY /.test(reply);
 
 const originOf = ({ node, boot, session }: Omit<WaitingSession, 'sequence'>): string => `${node}:${boot}:${session}`;
 

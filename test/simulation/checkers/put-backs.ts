@@ -47,6 +47,9 @@ export class PutBackChecker {
   ownCommand({ node, boot }: Origin, args: readonly string[], reply: Plain): void {
     const [, script, , key = '', , , element = ''] = args;
     if (script !== PUT_BACK_SCRIPT) return;
+    // A cluster that was cut over refuses the script, and the element is lost as in Redis.
+    if (typeof reply === 'string' && reply.startsWith('-READONLY '))
+      return void this.#mayLose.set(this.#taken.get(element)!, () => true);
     if (reply !== null) throw new Violation('machine', `putting ${element} back answered ${JSON.stringify(reply)}`);
     const call = this.#undo(node, key, element);
     this.counts[call.session.origin.startsWith(`${node}:${boot}:`) ? 'put back' : 'put back after a crash']++;

@@ -11,6 +11,7 @@ import type { Client } from './client.ts';
 import { Jobs, JOBS_PATTERN } from './jobs.ts';
 
 const HEAL_LIMIT_MS = 60_000;
+const LONG_PAUSE_MS = 10 * HEAL_LIMIT_MS;
 /** Share of the runs with workers. Their kept pops delay moves and switchovers, so such a run has fewer of those. */
 const JOBS_SHARE = 0.3;
 
@@ -94,6 +95,7 @@ export abstract class Clusters {
         ...this.counts,
         ...this.documents?.checker.counts,
         ...this.jobs?.counts,
+        ...(this.options.pauses === undefined ? {} : { pauses: sum(({ pauses }) => pauses.counts.pauses) }),
         leaders: sum(({ checker }) => checker.leadersElected),
         'snapshots loaded': sum(({ snapshots }) => snapshots.counts.starts + snapshots.counts.installs),
         'live snapshots': sum(({ snapshots }) => snapshots.live.counts['live snapshots']),
@@ -123,6 +125,20 @@ export abstract class Clusters {
     const isOver = ({ keptPops }: Machine): boolean => keptPops.size === 0 && keptPops.hold === undefined;
     this.await('no pop is kept or held back', () => owners.every(isOver), 'hold');
     this.jobs.check(tags, owners);
+  }
+
+  /** Runs `work`. In a run with pauses, the writes of those clusters that have an operator are paused meanwhile. */
+  protected duringPause(clusters: readonly Simulator[], work: () => void): void {
+    if (this.options.pauses === undefined) return work();
+    const orderAll = (...command: readonly string[]): void => {
+      const tests = clusters.map(({ pauses }) => pauses.insist(...command));
+      this.await(`${command.join(' ')} is answered`, () => tests.every((isDone) => isDone()), 'pause');
+    };
+    // A pause of all commands would become as long as the new one.
+    this.await('every pause has ended', () => clusters.every(({ pauses }) => pauses.isOver), 'pause');
+    orderAll('CLIENT', 'PAUSE', String(LONG_PAUSE_MS), 'WRITE');
+    work();
+    orderAll('CLIENT', 'UNPAUSE');
   }
 
   protected heal(): void {

@@ -4,18 +4,19 @@
 // Rules:
 // - From the answer OK on, the log has no write of a client, until it has an UNPAUSE or has reached the deadline.
 // - In a run without faults, no write gets an error.
+// - Among several clusters, some have no such operator, and never get a pause. The first rule is not checked there.
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { ADMIN_SCOPES } from '../../../src/base/replicated-settings.ts';
 import type { Operation } from '../checkers/history.ts';
-import type { Plain } from '../checkers/model.ts';
-import { Line } from '../line.ts';
 import type { RunOptions, Settings, Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
-import { encodeCommand } from '../workload.ts';
+import { CutOvers } from './cut-overs.ts';
+import { Orders } from './orders.ts';
 
-/** Longest wait for a reply, after which the operator goes on. */
-const PATIENCE_MS = 1500;
+const RETRY_MS = 100;
+/** Share of the clusters without an operator, in a run with several. */
+const SPARED_SHARE = 0.3;
 const PAUSES_MS = [5, 50, 400, 2000];
 /** Writes of the workload that a pause lets pass, as Redis does. */
 const PASSING = ['ACL', 'SCRIPT'];
@@ -25,18 +26,24 @@ const STARTING = /LOADING |has no log yet|previous errors/;
 export class Pauses {
   readonly enabled: boolean;
   readonly counts = { pauses: 0, unpauses: 0, 'records held': 0 };
+  readonly cutOvers: CutOvers | undefined;
   readonly #sim: Simulator;
   readonly #prng: Prng;
+  readonly #orders: Orders;
   readonly #isCalm: boolean;
+  readonly #isSpared: boolean;
   /** Log time before which no write may be applied, by what the operator has been told. */
   #untilMs = 0;
   /** Number of UNPAUSEs in the log. */
   #ends = 0;
 
-  constructor(sim: Simulator, { pauses, seed }: RunOptions) {
+  constructor(sim: Simulator, { cutOvers, part, pauses, seed }: RunOptions) {
     this.#sim = sim;
     this.#prng = new Prng(seed, 1128);
-    this.enabled = pauses !== undefined;
+    this.#orders = new Orders(sim, this.#prng);
+    this.#isSpared = pauses !== undefined && part !== undefined && this.#prng.chance(SPARED_SHARE);
+    this.enabled = pauses !== undefined && !this.#isSpared;
+    this.cutOvers = cutOvers === true ? new CutOvers(sim) : undefined;
     this.#isCalm = pauses === 'calm';
   }
 
@@ -50,20 +57,21 @@ export class Pauses {
         this.#untilMs = 0;
       },
       held: () => void this.counts['records held']++,
+      ordered: (args, reply) => this.cutOvers?.ordered(args, reply),
+      refused: (operation) => this.cutOvers?.refused(operation),
+      recordApplied: () => this.cutOvers?.recordApplied(),
     };
-    this.#soon(1000, () => this.#pause());
+    this.cutOvers?.start();
+    this.#orders.soon(1000, () => this.#pause());
   }
 
-  #wrote({ commands, id, kind }: Operation, timeMs: number): void {
-    if (timeMs >= this.#untilMs || (kind === 'write' && PASSING.includes(commands[0]![0]!))) return;
+  #wrote(operation: Operation, timeMs: number): void {
+    const { commands, id, kind } = operation;
+    if (kind === 'write' && PASSING.includes(commands[0]![0]!)) return;
+    this.cutOvers?.wrote(operation);
+    if (timeMs >= this.#untilMs) return;
     const what = `operation ${id} (${commands.join(';').slice(0, 80)})`;
     throw new Violation('pause', `${what} is applied ${this.#untilMs - timeMs} ms before the end of a pause`);
-  }
-
-  #soon(delayMsMax: number, then: () => void): void {
-    this.#sim.scheduler.after(this.#prng.unit() * delayMsMax, () => {
-      if (!this.#sim.workload.stopped) then();
-    });
   }
 
   #pause(): void {
@@ -71,36 +79,43 @@ export class Pauses {
     const durationMs = prng.pick(PAUSES_MS);
     // The pause's own entry is no earlier than the present one.
     const [untilMs, ends] = [this.#sim.history.timeMs + durationMs, this.#ends];
-    this.#ask(['CLIENT', 'PAUSE', String(durationMs), prng.chance(0.8) ? 'WRITE' : 'ALL'], (reply) => {
+    this.#orders.ask(['CLIENT', 'PAUSE', String(durationMs), prng.chance(0.8) ? 'WRITE' : 'ALL'], (reply) => {
       if (reply === 'OK') this.counts.pauses++;
       if (reply === 'OK' && ends === this.#ends) this.#untilMs = Math.max(this.#untilMs, untilMs);
-      if (prng.chance(0.3)) this.#soon(2 * durationMs + 300, () => this.#pause());
-      else this.#soon(prng.pick([1, durationMs]), () => this.#unpause());
+      if (prng.chance(0.3)) this.#orders.soon(2 * durationMs + 300, () => this.#pause());
+      else this.#orders.soon(prng.pick([1, durationMs]), () => this.#unpause());
     });
   }
 
   #unpause(): void {
-    this.#ask(['CLIENT', 'UNPAUSE'], (reply) => {
+    this.#orders.ask(['CLIENT', 'UNPAUSE'], (reply) => {
       if (reply === 'OK') this.counts.unpauses++;
-      this.#soon(this.#prng.pick([5, 400]), () => this.#pause());
+      this.#orders.soon(this.#prng.pick([5, 400]), () => this.#pause());
     });
   }
 
-  /** Sends a command to any node. `done` gets undefined if no reply comes. */
-  #ask(command: readonly string[], done: (reply: Plain | undefined) => void): void {
-    const sim = this.#sim;
-    const lives = sim.nodes.flatMap(({ life }) => (life?.serves === true ? life : []));
-    let isOver = false;
-    const end = (reply: Plain | undefined): void => {
-      if (isOver) return;
-      isOver = true;
-      line?.close();
-      sim.note(`${command.join(' ')} at n${line?.life.node.id ?? 0}: ${JSON.stringify(reply)}`);
-      done(reply);
-    };
-    const line = lives.length === 0 ? undefined : new Line(this.#prng.pick(lives), end);
-    line?.open(() => encodeCommand(command));
-    sim.scheduler.after(line === undefined ? 50 : PATIENCE_MS, () => end(undefined));
+  /** Checks, at each commit, that a cluster without an operator has no pause. */
+  committed(): void {
+    if (!this.#isSpared) return;
+    const paused = this.#sim.nodes.find(({ hasData, life }) => hasData && life?.machine.pause.present !== undefined);
+    if (paused !== undefined) throw new Violation('pause', `node ${paused.id} has the pause of another cluster`);
+  }
+
+  /** True if no node has a pause. */
+  get isOver(): boolean {
+    return this.#sim.nodes.every(({ hasData, life }) => !hasData || life?.machine.pause.present === undefined);
+  }
+
+  /** Repeats the command until it is answered OK, if this cluster has an operator. Returns a test for that. */
+  insist(...command: readonly string[]): () => boolean {
+    let isDone = !this.enabled;
+    const ask = (): void =>
+      this.#orders.ask(command, (reply) => {
+        isDone = reply === 'OK';
+        if (!isDone) this.#sim.scheduler.after(RETRY_MS, ask);
+      });
+    if (!isDone) ask();
+    return () => isDone;
   }
 
   /** Checks a run without faults. A node that has not got its first data refuses for that reason. */
@@ -126,9 +141,9 @@ export const withClusterScope = (settings: Settings): Settings => ({
 
 /** Leaves a calm run nothing else that could refuse a write. */
 export function withPauses(given: RunOptions): RunOptions {
-  if (given.pauses === undefined) return given;
+  if (given.pauses === undefined && given.cutOvers !== true) return given;
   // A log from before `admin-scope` keeps the scope `node`.
-  const options = { startVersion: MACHINE_VERSION, ...given };
+  const options: RunOptions = { startVersion: MACHINE_VERSION, pauses: true, ...given };
   if (options.pauses !== 'calm') return options;
   return {
     faults: [],

@@ -259,8 +259,10 @@ export class ShardSimulator extends Clusters {
     this.await('every slot is open', () => this.opened.size === SLOTS && this.#isQuiet(false));
     for (const name of this.#served.keys()) if (!this.production.has(name)) this.#served.delete(name);
     const last = new ShardClient(world, 'last', new Prng(seed, 99));
-    last.start(last.moveOnce(this.tags[0]!));
-    this.await('one more move succeeds', () => !last.isBusy);
+    this.duringPause([...this.#served.values()], () => {
+      last.start(last.moveOnce(this.tags[0]!));
+      this.await('one more move succeeds', () => !last.isBusy);
+    });
     last.start(last.readAll());
     this.await('every key is read', () => !last.isBusy);
     this.ledger.check();

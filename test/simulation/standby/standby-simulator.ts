@@ -3,7 +3,7 @@
 //
 // Once the faults stop:
 // - A replaced primary is fenced without help, and a switchover that has begun ends.
-// - One more switchover succeeds.
+// - One more switchover succeeds, also during a pause of clients.
 // - Every node of the standby gets the data of the primary.
 // - No job is lost, unless by a forced failover (clusters/jobs.ts).
 import { Prng } from '../../../src/base/prng.ts';
@@ -92,8 +92,10 @@ export abstract class PairsSimulator extends Clusters {
     this.await('a replaced primary is fenced', () => pair.isUndisputed, 'fence');
     this.await('one region takes writes', () => pair.primary !== undefined);
     this.await('the clients have their answers', () => clients.every(({ isBusy }) => !isBusy));
-    operator.start(operator.switchOver(pair.logs.find(({ role }) => role !== 'primary')!));
-    this.await('one more switchover succeeds', () => !operator.isBusy);
+    this.duringPause([...pair.clusters.values()], () => {
+      operator.start(operator.switchOver(pair.logs.find(({ role }) => role !== 'primary')!));
+      this.await('one more switchover succeeds', () => !operator.isBusy);
+    });
     operator.start(operator.readAll());
     this.await('every key is read', () => !operator.isBusy);
     for (const { ledger, isOver } of pair.eras) ledger.check(!isOver);
