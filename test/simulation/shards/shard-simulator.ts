@@ -259,7 +259,12 @@ export class ShardSimulator extends Clusters {
     this.await('every slot is open', () => this.opened.size === SLOTS && this.#isQuiet(false));
     for (const name of this.#served.keys()) if (!this.production.has(name)) this.#served.delete(name);
     const last = new ShardClient(world, 'last', new Prng(seed, 99));
-    this.duringPause([...this.#served.values()], () => {
+    // The order to move is a write, so it would wait for a pause of the giving shard.
+    const slot = keySlot(Buffer.from(this.tags[0]!), 0, this.tags[0]!.length);
+    const others = [...this.production.values()].flatMap(({ cluster, log }) =>
+      ownershipOf(log).open.has(slot) ? [] : cluster,
+    );
+    this.duringPause(others, () => {
       last.start(last.moveOnce(this.tags[0]!));
       this.await('one more move succeeds', () => !last.isBusy);
     });
