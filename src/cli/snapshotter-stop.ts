@@ -35,13 +35,13 @@ function runTail(
  * Ends with the node, and archives what the node orders during its stop. Ctrl-C and systemd signal this process
  * together with the node, so a signal ends it only if no order follows.
  */
-export function stopWithNode(stoppable: Stoppable, policy: PolicyKeeper): void {
+export function stopWithNode(stoppable: Stoppable, keeper: PolicyKeeper): void {
   let tail: TailArchiver | undefined;
   const exit = (): never => exitDespiteHungCalls(0);
   process.stdin.on('end', exit).on('error', exit);
   for (const signal of SIGNALS) process.on(signal, () => setTimeout(() => tail ?? exit(), NODES_MS));
-  process.on('message', ({ index, encryption }: ArchiveOrder) => {
-    policy.follow(encryption);
+  process.on('message', ({ index, policy }: ArchiveOrder) => {
+    keeper.follow(policy);
     if (tail === undefined) {
       tail = stoppable.snapshotter.stopForTail();
       // A message fails only if the node has ended.

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
 import { getHeapStatistics } from 'node:v8';
-import type { BackupEncryption } from '../base/backup-policy.ts';
+import type { BackupPolicy } from '../base/backup-policy.ts';
 import { LocalFault } from '../base/assert.ts';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
@@ -299,14 +299,14 @@ export class Node {
     config.onChange((changed) => {
       if ([...changed].some(isOfLogin)) child?.send();
     });
-    const encryption = (): BackupEncryption => server.joint.backupPolicy.encryption;
+    const policy = (): BackupPolicy => server.joint.backupPolicy;
     const newChild = (): SnapshotterChild =>
       (child = new SnapshotterChild(
         this.#childArgs(ready),
         config.values,
         this.#logger,
         this.#processPassword,
-        encryption,
+        policy,
       ));
     if (!values.snapshotter) {
       if (!store.isOwn) this.#backup = { own: archivesAtStop ? { name: undefined, process: newChild() } : undefined };

@@ -1,5 +1,5 @@
 // A snapshotter follows the cluster's retention and encryption, whatever its own configuration says.
-import { expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { type BackupPolicy, strictestPolicy } from '../../src/base/backup-policy.ts';
 import { OperationalError } from '../../src/base/errors.ts';
 import { UNDECIDED } from '../../src/base/replicated-settings.ts';
@@ -16,11 +16,15 @@ const KEY_LINE = `k1 ${'ab'.repeat(32)}\n`;
 
 /** World whose snapshotters would keep no history by their own rules. */
 class Backup {
-  readonly world = new World(1, { retention: { windowMs: 0, snapshotsMin: 2, unpublishedMs: HOUR } });
+  readonly world: World;
   /** Policy that the nodes name; undefined: they are of release 0.17.1; silent: none answers. */
   policy: BackupPolicy | undefined | 'silent';
+  /** Keeper of the snapshotter that was started last. */
+  keeper: PolicyKeeper | undefined;
 
-  constructor(policy: Backup['policy']) {
+  /** `nodes`: names of those that write the snapshots. */
+  constructor(policy: Backup['policy'], nodes: readonly string[] = []) {
+    this.world = new World(1, { retention: { windowMs: 0, snapshotsMin: 2, unpublishedMs: HOUR } }, nodes);
     this.policy = policy;
     this.world.log.write(20);
   }
@@ -36,6 +40,7 @@ class Backup {
       storedEncryption: () => storedEncryption(store, 'c'),
       ...options,
     });
+    this.keeper = policy;
     const report: typeof log.publisher.report = async (progress) => {
       const orders = await log.publisher.report(progress);
       if (this.policy === 'silent') throw new OperationalError('PEER', 'no node answers');
@@ -144,6 +149,85 @@ test.each([undefined, `${KEY_LINE}plain\n`])(
   },
 );
 
+describe('nothing from behind a change of the encryption is stored in clear', () => {
+  const change = ({ world: { log } }: Backup): void => log.run(0, ['SET', 'backup-encryption', 'yes']);
+  const policyNow = ({ world }: Backup, encryption: BackupPolicy['encryption']): BackupPolicy => ({
+    ...SURE,
+    encryption,
+    appliedIndex: world.log.lastIndex,
+  });
+
+  test.each([undefined, `${KEY_LINE}plain\n`])("by a node's snapshot; key file: %j", async (keyFile) => {
+    const backup = new Backup('silent', ['n1']);
+    const { world } = backup;
+    backup.policy = policyNow(backup, 'no');
+    const started = backup.start({}, keyFile);
+    await backup.save(started);
+    await backup.pass();
+    world.log.givesCheckpoints = false;
+    world.order();
+    await world.until('the node to wait', started, () => world.log.progress?.state === 'writing');
+    const put = vi.spyOn(world.store, 'put');
+    change(backup);
+    world.log.givesCheckpoints = true;
+    world.log.checkpoint();
+    await backup.pass();
+    expect(put.mock.calls.map(([key]) => key).filter((key) => key.includes('/snapshots/'))).toEqual([]);
+
+    const before = backup.names;
+    backup.policy = policyNow(backup, 'yes');
+    await backup.pass();
+    const added = backup.names.filter((name) => !before.includes(name));
+    expect(added.some((name) => name.endsWith('data.rdb'))).toBe(keyFile !== undefined);
+    for (const name of added) expect(await isEncryptedObject(world.store, name)).toBe(true);
+    await world.stop(started);
+  });
+
+  test('by a snapshotter that no node has answered', async () => {
+    const backup = new Backup('silent');
+    await backup.world.fill(10);
+    const before = backup.names;
+    change(backup);
+    const started = backup.start();
+    await backup.pass();
+    expect(backup.names).toEqual(before);
+    await backup.world.stop(started);
+  });
+
+  test('by one that takes over behind the change, and hears only a node that is behind', async () => {
+    const backup = new Backup('silent');
+    const outdated = policyNow(backup, 'no');
+    change(backup);
+    backup.policy = policyNow(backup, 'yes');
+    const first = backup.start({}, KEY_LINE);
+    await backup.save(first);
+    await backup.world.stop(first);
+    const before = backup.names;
+    backup.policy = outdated;
+    const second = backup.start({}, `${KEY_LINE}plain\n`);
+    await backup.pass();
+    expect(backup.names).toEqual(before);
+    await backup.world.stop(second);
+  });
+
+  test('by the archiver of a node that stops', async () => {
+    const backup = new Backup('silent');
+    backup.policy = policyNow(backup, 'auto');
+    const started = backup.start();
+    await backup.pass();
+    const before = backup.names;
+    backup.keeper?.follow(policyNow(backup, 'auto'));
+    backup.policy = 'silent';
+    const tail = started.snapshotter.stopForTail();
+    const running = tail.run(() => {});
+    change(backup);
+    await backup.pass();
+    expect(backup.names).toEqual(before);
+    tail.stop();
+    await running;
+  });
+});
+
 test.each([undefined, 'silent', SURE] as const)(
   'without keys it adds nothing to encrypted objects: %j',
   async (policy) => {
@@ -167,14 +251,18 @@ test.each([undefined, 'silent', SURE] as const)(
   },
 );
 
-test('without keys it continues an unencrypted archive while no node answers', async () => {
-  const backup = new Backup('silent');
-  await backup.world.fill(10);
-  const started = backup.start();
-  await backup.pass();
-  expect(backup.world.log.progress?.archivedIndex).toBe(backup.world.log.lastIndex);
-  await backup.world.stop(started);
-});
+test.each([false, true])(
+  'without keys it continues an unencrypted archive while no node is sure: %s',
+  async (isTold) => {
+    const backup = new Backup('silent');
+    await backup.world.fill(10);
+    const started = backup.start();
+    if (isTold) backup.keeper?.follow({ encryption: 'auto', isSure: false, appliedIndex: 0 });
+    await backup.pass();
+    expect(backup.world.log.progress?.archivedIndex).toBe(backup.world.log.lastIndex);
+    await backup.world.stop(started);
+  },
+);
 
 test.each([
   ['no', `${KEY_LINE}plain`, false],

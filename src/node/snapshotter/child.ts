@@ -3,7 +3,7 @@
 // JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
 // During a clean stop, Node's IPC channel carries each ArchiveOrder to it, and its TailState back.
 import { spawn, type ChildProcess } from 'node:child_process';
-import type { BackupEncryption } from '../../base/backup-policy.ts';
+import type { BackupPolicy } from '../../base/backup-policy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { unblockStdio } from '../../platform/log-output.ts';
 import { MiB } from '../../base/limits.ts';
@@ -22,7 +22,8 @@ export const snapshotterName = (nodeName: string): string => `snapshotter of ${n
 /** Order of a stopping node to end all other work, and to archive the log up to this entry. */
 export interface ArchiveOrder {
   readonly index: number;
-  readonly encryption: BackupEncryption;
+  /** The node takes no connections during its stop, so the snapshotter cannot ask for this. */
+  readonly policy: BackupPolicy;
 }
 
 /** Pause before a restart while the node's stop waits for the archive. */
@@ -44,7 +45,7 @@ export class SnapshotterChild {
   readonly #logger: Logger;
   readonly #values: Readonly<ConfigValues>;
   readonly #login: NodeJS.ProcessEnv;
-  readonly #encryption: () => BackupEncryption;
+  readonly #policy: () => BackupPolicy;
   #child: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
@@ -59,9 +60,9 @@ export class SnapshotterChild {
     values: Readonly<ConfigValues>,
     logger: Logger,
     processPassword: string,
-    encryption: () => BackupEncryption,
+    policy: () => BackupPolicy,
   ) {
-    this.#encryption = encryption;
+    this.#policy = policy;
     this.#login = values['cluster-secret'] === '' ? { [PASSWORD_VARIABLE]: processPassword } : {};
     this.#args = args;
     this.#values = values;
@@ -115,7 +116,7 @@ export class SnapshotterChild {
 
   /** Gives an ArchiveOrder. Starts the process for it if it does not run. */
   archive(index: number): void {
-    this.#order = { index, encryption: this.#encryption() };
+    this.#order = { index, policy: this.#policy() };
     if (this.#child !== undefined) return this.#sendOrder();
     clearTimeout(this.#timer);
     this.start();

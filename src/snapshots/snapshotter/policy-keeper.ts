@@ -7,7 +7,7 @@
 // - Without keys, nothing is stored while the cluster says `yes`, or while the backup has encrypted objects and the
 //   cluster does not say `no`. If no node answers, only a backup with unencrypted objects is continued.
 // - With keys, an object is stored unencrypted only if both the cluster and the key file allow it.
-// - No entry is archived unencrypted by a policy that an entry up to it may have changed.
+// - No entry, and no snapshot at an entry, is stored unencrypted by a policy that an entry up to it may have changed.
 // - A node's own folder is no backup, and lies beside the node's log. It needs no keys.
 import { type BackupEncryption, type BackupPolicy, keptSeconds, type Objection } from '../../base/backup-policy.ts';
 import { entryIndex } from '../../base/entry.ts';
@@ -53,9 +53,12 @@ export class PolicyKeeper {
   #policy: BackupPolicy | undefined;
   /** Last encryption that a node was sure of. It stays while the nodes restart. */
   #encryption: BackupEncryption | undefined;
-  /** Last entry that this encryption takes into account; undefined: no node has named one. */
-  #appliedIndex: number | undefined;
-  #isNodeStopping = false;
+  /** Last entry for which this encryption is known to hold. It never falls. */
+  #coveredIndex = 0;
+  /** True if the nodes name no entry, so that waiting is of no use: they apply no more, or are of release 0.17.1. */
+  #coversAll = false;
+  /** False until a node has been sure. A node that stops while it loads its data is not. */
+  #hasSurePolicy = false;
   #stored: StoredEncryption | undefined;
   #hasStoredEncrypted = false;
   #logged: Objection | undefined;
@@ -80,10 +83,13 @@ export class PolicyKeeper {
     return hasKeys && (this.#encryption !== 'no' || plain === undefined);
   }
 
-  /** Takes the encryption from the node beside this snapshotter, which no longer accepts connections during its stop. */
-  follow(encryption: BackupEncryption): void {
-    this.#isNodeStopping = true;
-    if (this.#encryption === undefined || encryption === 'yes') this.#encryption = encryption;
+  /** Takes the encryption from a node's policy. A node that is behind can turn it on, but not off. */
+  follow({ encryption, appliedIndex, isSure }: BackupPolicy): void {
+    const isBehind = (appliedIndex ?? 0) < this.#coveredIndex;
+    if (this.#encryption === undefined || encryption === 'yes' || !isBehind) this.#encryption = encryption;
+    this.#coveredIndex = Math.max(this.#coveredIndex, appliedIndex ?? 0);
+    this.#coversAll = appliedIndex === undefined;
+    this.#hasSurePolicy ||= isSure;
   }
 
   /** Returns the rules with the cluster's retention; undefined: nothing may be deleted. */
@@ -124,12 +130,24 @@ export class PolicyKeeper {
     if (this.lacksKeys) throw new OperationalError('ENCRYPTION_KEY', LACKS_KEYS);
   }
 
-  /** Waits until a node has said whether these entries may be stored unencrypted. Its orders lag behind the log. */
+  /** Waits until it is known whether the data at this entry may be stored unencrypted. Orders lag behind the log. */
+  async awaitPolicyAt(index: number, signal: ChangeSignal): Promise<void> {
+    while (this.#isAhead(index)) await signal.wait(POLL_MS);
+  }
+
+  /** Does the same for the entries of a segment. Those that cannot change the encryption need no node's answer. */
   async awaitPolicyFor(entries: readonly Uint8Array[], signal: ChangeSignal): Promise<void> {
-    const isAhead = (entry: Uint8Array): boolean =>
-      !this.encrypts && !this.#isNodeStopping && entryIndex(entry) > (this.#appliedIndex ?? Infinity);
-    const last = this.#options.isOwnStore ? undefined : entries.findLast((one) => isAhead(one) && namesEncryption(one));
-    while (last !== undefined && isAhead(last)) await signal.sleep(POLL_MS);
+    const lastIndex = entryIndex(entries.at(-1)!);
+    const change = entries.findLast((one) => this.#isAhead(entryIndex(one)) && namesEncryption(one));
+    if (change !== undefined) await this.awaitPolicyAt(entryIndex(change), signal);
+    // Another snapshotter may have archived a change. Until a node is sure, the stored objects tell.
+    else if (this.#hasSurePolicy) await this.awaitPolicyAt(lastIndex - entries.length, signal);
+    if (this.#isAhead(lastIndex)) this.#coveredIndex = lastIndex;
+  }
+
+  #isAhead(index: number): boolean {
+    const storesPlain = !this.encrypts && !this.lacksKeys && !this.#options.isOwnStore;
+    return storesPlain && !this.#coversAll && index > this.#coveredIndex;
   }
 
   /** Returns the store with puts that follow the policy. */
@@ -191,10 +209,7 @@ export class PolicyKeeper {
   #take(policy: BackupPolicy | undefined): void {
     const { logger, lineSeconds } = this.#options;
     this.#policy = policy;
-    if (policy?.isSure === true) {
-      this.#encryption = policy.encryption;
-      this.#appliedIndex = policy.appliedIndex;
-    }
+    if (policy?.isSure === true) this.follow(policy);
     const objection = this.#objection;
     if (objection === this.#logged) return;
     this.#logged = objection;

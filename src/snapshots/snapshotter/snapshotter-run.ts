@@ -227,6 +227,8 @@ export class SnapshotterRun {
   async #main(isTakeover: boolean): Promise<void> {
     await this.#options.policy?.admit(this.#signal, this.#retries);
     await this.#begin();
+    // The stored objects say nothing about the entries up to a seed.
+    if (this.#isSeeded) await this.#options.policy?.awaitPolicyAt(this.#appliedIndex, this.#signal);
     const schedule = this.#schedule;
     if (isTakeover) schedule.notBeforeMs = Math.max(schedule.notBeforeMs, this.#options.clock.wallMs() + TAKEOVER_MS);
     const archiver = must(this.#archiver);
@@ -582,15 +584,17 @@ export class SnapshotterRun {
   /** Writes a snapshot. undefined: the store or the node failed, and the snapshot is tried again later. */
   async #write(archiver: Archiver): Promise<WrittenSnapshot | undefined> {
     const { store, clusterId, release, policy, clock, rules } = this.#options;
-    const encryptionKeyId = policy?.encrypts === false ? null : this.#options.encryptionKeyId;
     const attempt = this.#attempt;
     let folder: string | undefined;
     this.#state = 'writing';
     try {
-      const origin = { clusterId, attempt, release, encryptionKeyId, createdMs: clock.wallMs() };
-      const content = await this.#maker.open(origin.createdMs);
+      const createdMs = clock.wallMs();
+      const content = await this.#maker.open(createdMs);
       // Ask now for the checkpoint that confirms it: it may come during the write.
       this.#await(archiver, content.head.index);
+      await policy?.awaitPolicyAt(content.head.index, this.#signal);
+      const encryptionKeyId = policy?.encrypts === false ? null : this.#options.encryptionKeyId;
+      const origin = { clusterId, attempt, release, encryptionKeyId, createdMs };
       folder = snapshotFolder(clusterId, content.head.index, attempt);
       const total = this.#last.bytes;
       const rdb = (): ByteSource =>
