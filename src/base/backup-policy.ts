@@ -1,6 +1,14 @@
 // The cluster's rules for its backup, as each node tells them to the snapshotters that report to it.
 import { isCount, isRecord } from './checks.ts';
-import { NO, type ReplicatedSettings, UNDECIDED, YES } from './replicated-settings.ts';
+import {
+  type BackupSettingName,
+  isBackupSetting,
+  NO,
+  type ReplicatedSettings,
+  type SettingList,
+  UNDECIDED,
+  YES,
+} from './replicated-settings.ts';
 
 /** Values of `backup-encryption`, the strictest first. */
 const ENCRYPTIONS = ['yes', 'auto', 'no'] as const;
@@ -31,6 +39,28 @@ export function protectsMore(name: string, value: number, inForce: ReplicatedSet
   return (
     name === 'snapshot-retention' && inForce[name] !== UNDECIDED && keptSeconds(value) > keptSeconds(inForce[name])
   );
+}
+
+/** Returns a count that is higher for a value that protects the backup more. */
+export const protectionRank = (name: BackupSettingName, value: number): number =>
+  name === 'snapshot-retention' && value === 0 ? Number.MAX_SAFE_INTEGER : value - UNDECIDED;
+
+/** Values of the backup's settings that a restored cluster keeps from after the restored moment. */
+export type BackupProtection = Readonly<Partial<Record<BackupSettingName, number>>>;
+
+export const FULL_PROTECTION: BackupProtection = { 'snapshot-retention': 0, 'backup-encryption': YES };
+
+export const isBackupProtection = (value: unknown): value is BackupProtection =>
+  isRecord(value) && Object.entries(value).every(([name, one]) => isBackupSetting(name) && isCount(one));
+
+/** Returns the longest retention in the list, and an encryption that is on, unless the settings have as much. */
+export function protectionBeyond(settings: ReplicatedSettings, values: SettingList): BackupProtection {
+  const beyond: Partial<Record<BackupSettingName, number>> = {};
+  for (const [name, value] of values) {
+    if (!isBackupSetting(name) || !isCount(value) || (name === 'backup-encryption' && value !== YES)) continue;
+    if (protectionRank(name, value) > protectionRank(name, beyond[name] ?? settings[name])) beyond[name] = value;
+  }
+  return beyond;
 }
 
 export function longestRetention(retentions: ReadonlyArray<number | undefined>): number | undefined {

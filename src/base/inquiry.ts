@@ -1,6 +1,7 @@
 // Inquiry: the question that `holdfast start` asks on the peer ports of the other nodes, and their answers. Both are
 // JSON (src/log/peers/inquiries.ts). A node with an empty directory decides by the answers whether to found a cluster,
 // to enter one, or to wait (src/log/founding/starter.ts).
+import { type BackupProtection, isBackupProtection } from './backup-policy.ts';
 import { isCount, isRecord } from './checks.ts';
 import { type ConfigurationAt, configurationAtFrom, isMember, type MemberAddress } from './configuration.ts';
 
@@ -27,6 +28,8 @@ export interface BackupPoint {
   readonly term: number;
   readonly timeMs: number;
   readonly digest: string;
+  /** Later settings that the first founder has found. The others take these, since the store may change meanwhile. */
+  readonly protection?: BackupProtection | undefined;
 }
 
 /** Decision to begin a cluster. Every founder keeps it in its directory, and passes it on to those that are late. */
@@ -130,6 +133,7 @@ export const isLabel = (value: unknown): value is ClusterLabel =>
 const isBackupPoint = (value: unknown): boolean =>
   isRecord(value) &&
   areTexts(value['clusterId'], value['digest']) &&
+  isBackupProtection(value['protection'] ?? {}) &&
   [value['index'], value['term'], value['timeMs']].every(isCount);
 
 export function isFounding(value: unknown): value is Founding {

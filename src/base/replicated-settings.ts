@@ -148,8 +148,11 @@ export const isJointSetting = (name: string): name is JointSettingName =>
 export const JOINT_DECISION = 'joint-decision';
 
 /** Settings that describe the cluster's own backup. A standby has a backup too, and may change these. */
-export const BACKUP_SETTING_NAMES: readonly string[] = ['snapshot-retention', 'backup-encryption'];
-export const isBackupSetting = (name: string): boolean => BACKUP_SETTING_NAMES.includes(name);
+export const BACKUP_SETTING_NAMES = ['snapshot-retention', 'backup-encryption'] as const;
+export type BackupSettingName = (typeof BACKUP_SETTING_NAMES)[number];
+
+export const isBackupSetting = (name: string): name is BackupSettingName =>
+  (BACKUP_SETTING_NAMES as readonly string[]).includes(name);
 
 export type ReplicatedSettingName = Exclude<keyof ReplicatedSettings, typeof SCRIPT_CEILING>;
 export type IntegerSettingName = Exclude<ReplicatedSettingName, 'reliable-pops'>;

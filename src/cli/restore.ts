@@ -1,6 +1,7 @@
 // Runs `holdfast restore`: makes the data directories of a new cluster that continues from a past state of another one,
 // or from what a node has left.
 import path from 'node:path';
+import type { BackupProtection } from '../base/backup-policy.ts';
 import type { ConfigurationAt } from '../base/configuration.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
@@ -12,6 +13,7 @@ import { takeFlag, takeOption } from '../platform/options.ts';
 import { type ProgressLine, restoreLines, sizeText, timeText, warningsTo } from '../platform/terminal.ts';
 import { keysOf } from '../snapshots/format/machine-facts.ts';
 import type { RestoredMember } from '../snapshots/format/restore-files.ts';
+import { laterProtection } from '../snapshots/restore/later-protection.ts';
 import { beginNewCluster, END, type Restored, type RestorePlan } from '../snapshots/restore/restore.ts';
 import type { Survived } from '../snapshots/restore/survivor.ts';
 import { takeMemoryAndTier } from './memory-guard.ts';
@@ -40,6 +42,7 @@ export interface Beginning {
   readonly clusterId: string;
   /** Members of the old cluster, if known. */
   readonly members: readonly RestoredMember[] | undefined;
+  readonly protection: BackupProtection;
 }
 
 /** `shards`: all shards of the moment that is restored, if a backup names them. */
@@ -63,13 +66,18 @@ export async function restore(args: readonly string[], shards?: readonly string[
 
 /** Writes the directories of the new cluster, which no node takes before `finish`. */
 export function directoriesFor(
-  { machine, clusterId, members }: Beginning,
+  { machine, clusterId, members, protection }: Beginning,
   order: Pick<Order, 'dir' | 'nodes'>,
   shards: readonly string[] | undefined,
   line: ProgressLine,
 ): RestoredDirectories {
-  beginNewCluster(machine, { names: shards, of: clusterId });
-  return new RestoredDirectories(machine, clusterId, newMembers(order, members), order.dir, line);
+  beginNewCluster(machine, { names: shards, of: clusterId }, protection);
+  return new RestoredDirectories(
+    machine,
+    { predecessor: clusterId, members: newMembers(order, members), protection },
+    order.dir,
+    line,
+  );
 }
 
 /** Returns the old members, unless other names or another number are wanted. */
@@ -104,7 +112,7 @@ async function ofStore(
   progress: Progress,
   out: Out,
 ): Promise<Beginning | undefined> {
-  const { store, clusterId, members } = await chooseStore(args);
+  const { store, openPlain, clusterId, members } = await chooseStore(args);
   try {
     out(`cluster ${clusterId} in ${store.location}`);
     if (dryRun) {
@@ -112,14 +120,14 @@ async function ofStore(
       return undefined;
     }
     assertEmpty(dir);
-    return await ofBackup({ store, clusterId, members }, target, copy, progress, out);
+    return await ofBackup({ store, openPlain, clusterId, members }, target, copy, progress, out);
   } finally {
     store.close();
   }
 }
 
 export async function ofBackup(
-  { store, clusterId, members }: Pick<StoreChoice, 'store' | 'clusterId' | 'members'>,
+  { store, openPlain, clusterId, members }: Pick<StoreChoice, 'store' | 'openPlain' | 'clusterId' | 'members'>,
   target: Moment,
   copy: Order['copy'],
   progress: Progress,
@@ -129,7 +137,12 @@ export async function ofBackup(
   const restored = await new SecondCopy({ ...copy, logger, progress }).fromStore({ store, clusterId }, target);
   out(planText(restored.plan));
   out(accountText(restored));
-  return { machine: restored.machine, clusterId, members: oldMembers(await restored.members(), members) };
+  return {
+    machine: restored.machine,
+    clusterId,
+    members: oldMembers(await restored.members(), members),
+    protection: await laterProtection(restored.machine, { store, openPlain, clusterId }, logger),
+  };
 }
 
 /** Uses what a node has left, and the named object store or its own, if any. */
@@ -158,6 +171,7 @@ async function ofNode(
       machine: survived.machine,
       clusterId,
       members: oldMembers(await survived.members(), membersIn(node.identity)),
+      protection: await laterProtection(survived.machine, { ...node, clusterId }, logger),
     };
   } finally {
     node.close();

@@ -45,15 +45,15 @@ export class RestoredDirectories {
   /** Writes all but restore.json, and keeps no reference to the machine. Removes the directories again if it fails. */
   constructor(
     machine: Machine,
-    predecessor: string,
-    members: readonly RestoredMember[],
+    origin: Required<Pick<RestoreMeta, 'predecessor' | 'members' | 'protection'>>,
     root: string,
     line: ProgressLine,
   ) {
+    const { predecessor, members } = origin;
     const { appliedIndex: index, appliedTerm: term, timeMs } = machine;
     const [clusterId, digest] = [randomBytes(8).toString('hex'), digestText(machine.digest())];
     this.#root = root;
-    this.#meta = { clusterId, index, term, timeMs, digest, members, predecessor };
+    this.#meta = { clusterId, index, term, timeMs, digest, ...origin };
     const bytes = this.#orRemove(() => {
       this.#create();
       return this.#write(machine, line);

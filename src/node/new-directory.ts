@@ -36,7 +36,7 @@ export function newDirectoryOf(loaded: LoadedConfig, foundedIn: readonly string[
     nodeName: self.name,
     nodeId: self.id,
     members: storedMembers(members),
-    bootstrap: {},
+    bootstrap: { ...(restored?.protection && { protection: restored.protection }) },
     ...(restored === undefined
       ? {}
       : { logBase: { index: restored.index, term: restored.term, timeMs: restored.timeMs } }),

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
 import { getHeapStatistics } from 'node:v8';
-import type { BackupPolicy } from '../base/backup-policy.ts';
+import type { BackupPolicy, BackupProtection } from '../base/backup-policy.ts';
 import { LocalFault } from '../base/assert.ts';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { LEFT_TO_LOG } from '../base/disk-reserve.ts';
@@ -60,6 +60,7 @@ import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
+import { identityIn } from './cluster-layout.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { logRedisFiles } from './redis-files.ts';
 import { limitAtStartOf, loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
@@ -391,6 +392,7 @@ export class Node {
       collectGarbage,
       heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
+      protection: identityIn(config.values)?.bootstrap['protection'] as BackupProtection | undefined,
       keyFingerprint: keyFingerprintOf(config.values, this.#logger),
       processPassword: this.#processPassword,
       migrate: (migration, done) => {

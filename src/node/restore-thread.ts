@@ -4,9 +4,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
+import type { BackupProtection } from '../base/backup-policy.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { BackupPoint } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Moment } from '../base/moment.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
@@ -20,6 +22,7 @@ import { timeText } from '../platform/terminal.ts';
 import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
 import { RestoreFile } from '../snapshots/format/restore-files.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
+import { type History, laterProtection } from '../snapshots/restore/later-protection.ts';
 import { ReplayReport } from '../snapshots/restore/replay.ts';
 import { beginNewCluster, END, Restore, type RestoreEvents } from '../snapshots/restore/restore.ts';
 import { Survivor } from '../snapshots/restore/survivor.ts';
@@ -33,6 +36,8 @@ export interface RestoreOrder {
   /** Undefined: the end of the archive, or of the survivor's log. */
   readonly moment: Moment | undefined;
   readonly ignoresCheckpoints: boolean;
+  /** See BackupPoint; undefined: it is looked up. */
+  readonly protection?: BackupProtection | undefined;
   /** Data directory of a surviving node, which this process has locked. */
   readonly survivor?: string;
   readonly folder: string;
@@ -41,23 +46,22 @@ export interface RestoreOrder {
   readonly logger: Omit<LoggerOptions, 'thread'>;
 }
 
+/** Restored state, and the places that have what came after it. */
+type Source = { readonly machine: Machine } & Pick<History, 'store' | 'log'>;
+
 const SILENT: RestoreEvents = { progress: () => undefined };
 
 async function fromStore(
   { store, clusterId, moment, tier }: RestoreOrder,
   logger: Logger,
   report: ReplayReport,
-): Promise<Machine> {
-  const restoring = new Restore(
-    await openNodeStore(store, logger),
-    clusterId,
-    definitionWith(tier?.dir, tier?.limits),
-    logger,
-    timeText,
-    { report },
-  );
+): Promise<Source> {
+  const opened = await openNodeStore(store, logger);
+  const restoring = new Restore(opened, clusterId, definitionWith(tier?.dir, tier?.limits), logger, timeText, {
+    report,
+  });
   const { machine, endsEarly } = await restoring.run(moment ?? END, SILENT);
-  if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs) return machine;
+  if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs) return { machine, store: opened };
   const end = new Date(machine.timeMs).toISOString();
   throw new OperationalError(
     'SNAPSHOT',
@@ -66,7 +70,7 @@ async function fromStore(
   );
 }
 
-async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger, report: ReplayReport): Promise<Machine> {
+async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger, report: ReplayReport): Promise<Source> {
   const { store, clusterId, moment } = order;
   const definition = definitionWith(order.tier?.dir, order.tier?.limits);
   const keys = LogKeys.of(store.keyFile);
@@ -80,14 +84,14 @@ async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger, re
     { from, report: [...account, ...reachOf(log), ...remarks].join('; ') },
     "the data of the new cluster are restored from this node's directory",
   );
-  return machine;
+  return { machine, store: opened, log };
 }
 
 async function restore(order: RestoreOrder): Promise<BackupPoint> {
   const { clusterId, survivor, folder, ignoresCheckpoints } = order;
   const logger = new PinoLogger({ ...order.logger, thread: 'engine' });
   const report = new ReplayReport(logger, { ignoresCheckpoints });
-  const machine = await (survivor === undefined
+  const { machine, ...history } = await (survivor === undefined
     ? fromStore(order, logger, report)
     : fromSurvivor(survivor, order, logger, report));
   report.warnOfIgnored();
@@ -97,7 +101,9 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
       'CONFIG',
       `it was ${kind}, so other clusters may have its writes now, and an operator must decide: run holdfast restore --cluster ${clusterId} --at ${machine.appliedIndex} --dir NEW. To begin empty, use another prefix in object-store`,
     );
-  beginNewCluster(machine);
+  const openPlain = (): Promise<ObjectStore> => openNodeStore({ ...order.store, keyFile: '' }, logger);
+  const protection = order.protection ?? (await laterProtection(machine, { ...history, clusterId, openPlain }, logger));
+  beginNewCluster(machine, undefined, protection);
   fs.rmSync(folder, { recursive: true, force: true });
   fs.mkdirSync(folder, { mode: 0o700 });
   const writer = new SnapshotWriter(machine, Date.now());
@@ -105,7 +111,7 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
   writeSynced(path.join(folder, path.basename(RestoreFile.sidecar)), 'wx', [writer.sidecar()]);
   syncPath(folder);
   const { appliedIndex, appliedTerm: term, timeMs } = machine;
-  return { clusterId, index: appliedIndex, term, timeMs, digest: digestText(machine.digest()) };
+  return { clusterId, index: appliedIndex, term, timeMs, digest: digestText(machine.digest()), protection };
 }
 
 routeLookups();

@@ -95,6 +95,8 @@ export function keyFingerprintOf(values: Readonly<ConfigValues>, logger: Logger)
 
 export interface StoreChoice {
   readonly store: ObjectStore;
+  /** Opens the store without its keys, as the clusters' records need it. */
+  readonly openPlain: () => Promise<ObjectStore>;
   readonly url: string;
   readonly clusterId: string;
   /** '' if there is none. */
@@ -108,9 +110,7 @@ export interface StoreChoice {
 }
 
 /** Store that a command line names. */
-export interface NamedStore extends ClusterWish, Pick<StoreChoice, 'store' | 'url' | 'keyFile'> {
-  /** Opens the store without its keys, as the clusters' records need it. */
-  readonly openPlain: () => Promise<ObjectStore>;
+export interface NamedStore extends ClusterWish, Pick<StoreChoice, 'store' | 'openPlain' | 'url' | 'keyFile'> {
   /** Configuration that has named the store, if --store has not. */
   readonly values?: Readonly<ConfigValues>;
 }
@@ -152,9 +152,9 @@ export async function chooseStore(args: string[]): Promise<StoreChoice> {
   const cluster = takeOption(args, 'cluster');
   const { store, url, keyFile, openPlain, values, ...wish } = await openNamedStore(args);
   const clusterId = cluster ?? (values && clusterIdOf(values)) ?? (await chooseCluster(store, openPlain, wish));
-  if (values === undefined) return { store, url, clusterId, keyFile };
+  if (values === undefined) return { store, openPlain, url, clusterId, keyFile };
   const [members, known] = [firstMembers(values, clusterId), knownMembers(values, clusterId)];
-  return { store, url, clusterId, keyFile, members, known, auditFile: values['audit-log'] };
+  return { store, openPlain, url, clusterId, keyFile, members, known, auditFile: values['audit-log'] };
 }
 
 /**
@@ -165,7 +165,9 @@ export async function storeBeside(
   nodeDir: string,
   clusterId: string,
   args: readonly string[],
-): Promise<{ readonly store: ObjectStore | undefined; readonly keyFile: string }> {
+): Promise<
+  { readonly store: ObjectStore | undefined; readonly keyFile: string } & Partial<Pick<StoreChoice, 'openPlain'>>
+> {
   const others = [...args];
   const givenKeyFile = takeOption(others, 'key-file');
   const ofEnvironment = others.length === 0 ? environmentConfig()?.values : undefined;

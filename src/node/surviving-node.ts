@@ -22,6 +22,8 @@ export interface SurvivingNode {
   readonly log: SurvivingLogFile;
   /** Named store, or the node's own. */
   readonly store: ObjectStore | undefined;
+  /** Opens a named store without its keys. */
+  readonly openPlain: (() => Promise<ObjectStore>) | undefined;
   readonly seeds: readonly Seed[];
   /** Lines for the operator: the log's state, and what may be missing. */
   readonly account: readonly string[];
@@ -44,6 +46,7 @@ export async function openSurvivingNode(dir: string, args: readonly string[], lo
       identity,
       log,
       store,
+      openPlain: beside.openPlain,
       seeds: seedsIn(dir, identity.clusterId, new DataFiles(keys), logger),
       account: [...account, ...reachOf(log)],
       close: () => {

@@ -1,4 +1,5 @@
 // Interfaces through which the server's parts and features see it. server.ts implements them, and no part imports that.
+import type { BackupProtection } from '../base/backup-policy.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { Endpoint } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
@@ -44,6 +45,7 @@ import type { DivergenceNote, DivergenceStore } from './agreement/divergence-not
 import type { Announced, Audience } from './announced.ts';
 import type { OtherClusters, SlotShare } from './cluster-report.ts';
 import type { Config } from './config/config.ts';
+import type { JointSettings } from './config/joint-settings.ts';
 import type { EffectStream } from './effects/effect-stream.ts';
 import type { Expiry } from './expiry.ts';
 import type { MemberHealth } from './info/member-health.ts';
@@ -121,6 +123,8 @@ export interface ServerOptions {
   readonly hasSnapshotter?: boolean;
   /** Text that is the same for the same keys of the backup. Absent if this node has none. */
   readonly keyFingerprint?: string | undefined;
+  /** Settings that the restore which began this cluster has kept from after its moment. */
+  readonly protection?: BackupProtection | undefined;
   readonly tls?: (() => TlsFacts) | undefined;
   /** Returns whether this node's certificate is valid for the name or address. */
   readonly certifies?: (host: string) => boolean;
@@ -282,6 +286,7 @@ export interface ServerHost extends ServerApi {
     closesFor(session: SessionView, error: string): boolean;
   };
   readonly snapshots: Snapshots;
+  readonly joint: JointSettings;
   readonly divergence: DivergenceApi & {
     readonly whyOut: string | undefined;
     readonly note: DivergenceNote | undefined;

@@ -260,3 +260,13 @@ test("the node's directory names the cluster in a configured store that has seve
   const report = await run('--object-store', store, '--from-node', node, '--dir', path.join(root, 'new'));
   expect(report).toContain(`the archive, to entry ${log.lastIndex}`);
 });
+
+test('a restore to an earlier entry keeps the longer retention that only the log has', async () => {
+  const [dir, log] = [tempDir(), new LogModel(new Prng(1))];
+  log.write(3);
+  const at = String(log.lastIndex);
+  log.set([['snapshot-retention', 0]]);
+  await stoppedNode(path.join(dir, 'n2'), log.entries, log.lastIndex);
+  const output = await run('--from-node', path.join(dir, 'n2'), '--at', at, '--dir', path.join(dir, 'new'));
+  expect(output).toContain('keeps these settings from after the restored moment {"snapshot-retention":0}');
+});

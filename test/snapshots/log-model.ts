@@ -11,10 +11,11 @@ import type {
   SnapshotterProgress,
 } from '../../src/base/interfaces/publisher.ts';
 import type { Prng } from '../../src/base/prng.ts';
+import type { SettingList } from '../../src/base/replicated-settings.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
-import { RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
+import { putSettings, RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { fillCommands } from './fill.ts';
 
@@ -92,6 +93,14 @@ export class LogModel {
 
   run(db: number, args: readonly unknown[], session = 1, user = 0): void {
     this.#records((builder) => putCommand(builder, db, args, session, user));
+  }
+
+  /** Logs the record of a CONFIG SET. */
+  set(settings: SettingList): void {
+    this.#records((builder) => {
+      builder.begin(RecordKind.setting, 2, 0, ORIGIN, 0, 1);
+      putSettings(builder, settings);
+    });
   }
 
   /** An entry that says that these are the members. */

@@ -1,5 +1,6 @@
 // Settings and surroundings of a node that starts with an empty directory. Real: src/node/start. Simulated:
 // test/simulation/founding.
+import type { BackupProtection } from '../../base/backup-policy.ts';
 import type { RestorableSpan } from '../../base/backup-state.ts';
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
 import type { MemberAddress } from '../../base/configuration.ts';
@@ -39,9 +40,15 @@ export interface Backups {
   lastArchivedMs(clusterId: string): Job<number | undefined>;
   /**
    * Restores a cluster's state at a moment, or at the end of its archive, for the next `create`. Refuses a moment that
-   * the archive does not reach, and the state of a standby, a fenced cluster or a shard.
+   * the archive does not reach, and the state of a standby, a fenced cluster or a shard. `protection` repeats another
+   * founder's result; without it, the store is searched for later settings.
    */
-  restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints?: boolean): Job<BackupPoint>;
+  restore(
+    clusterId: string,
+    moment: Moment | undefined,
+    ignoresCheckpoints?: boolean,
+    protection?: BackupProtection,
+  ): Job<BackupPoint>;
   /**
    * Returns the ids of the clusters whose records say that an operator has ordered them to take this one's place. Never
    * throws, since a node with data must start although its store is down: it then returns those found so far.

@@ -299,7 +299,8 @@ export class Starter {
       // An order that has stayed set since an earlier recovery does not apply to this backup.
       const ignoresCheckpoints = order !== undefined && order.clusterId === replaces && order.ignoresCheckpoints;
       const moment = { kind: 'index', index: backup.index } as const;
-      const restore = (): Job<BackupPoint> => backups.restore(backup.clusterId, moment, ignoresCheckpoints);
+      const restore = (): Job<BackupPoint> =>
+        backups.restore(backup.clusterId, moment, ignoresCheckpoints, backup.protection ?? {});
       const { digest } = yield* this.#attempt(restore, RESTORE_PAUSE_MS, false);
       if (digest !== backup.digest) throw this.#blocked(otherBackupText(backups), RESTORE_PAUSE_MS, false);
     }

@@ -119,9 +119,9 @@ type Restored = StartOptions['restored'];
 function restoredIn({ values, dir }: Surroundings): (Restored & { readonly members: readonly Member[] }) | undefined {
   const meta = restoredMeta(dir, values['cluster-id']);
   if (meta === undefined) return undefined;
-  const { clusterId, predecessor = '', index, term, timeMs, digest } = meta;
+  const { clusterId, predecessor = '', index, term, timeMs, digest, protection } = meta;
   const members = meta.members === undefined ? membersOf(values) : restoredMembers(values, meta.members);
-  return { clusterId, backup: { clusterId: predecessor, index, term, timeMs, digest }, members };
+  return { clusterId, backup: { clusterId: predecessor, index, term, timeMs, digest, protection }, members };
 }
 
 /** Returns false if the node goes back to its former directory instead. */
@@ -242,6 +242,7 @@ function directoryOf(
     joined: isLate,
     bootstrap: {
       ...(founding && { founding }),
+      ...(backup?.protection && { protection: backup.protection }),
       ...(replaces === undefined ? {} : { replaces }),
     },
     ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),

@@ -1,6 +1,7 @@
 // Gives a starting node its object store, and the data in its former directory (src/log/founding/start-options.ts).
 import fs from 'node:fs';
 import path from 'node:path';
+import type { BackupProtection } from '../../base/backup-policy.ts';
 import type { RestorableSpan } from '../../base/backup-state.ts';
 import type { ClusterRecord, StoredCluster } from '../../base/cluster-record.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
@@ -164,9 +165,14 @@ export class StoreBackups implements Backups {
     return begun((done) => void answer.then(done, (thrown) => done(errorText(thrown))));
   }
 
-  restore(clusterId: string, moment: Moment | undefined, ignoresCheckpoints = false): Job<BackupPoint> {
+  restore(
+    clusterId: string,
+    moment: Moment | undefined,
+    ignoresCheckpoints = false,
+    protection?: BackupProtection,
+  ): Job<BackupPoint> {
     const order = { store: this.#store, clusterId, moment, ignoresCheckpoints, ...placeOf(this.#values, this.#dir) };
-    return awaited(`the backup of cluster ${clusterId} is not restored`, restoreAside(order));
+    return awaited(`the backup of cluster ${clusterId} is not restored`, restoreAside({ ...order, protection }));
   }
 }
 

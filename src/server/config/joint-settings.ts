@@ -5,6 +5,7 @@
 // What must hold:
 // - Only `backup-encryption yes` is decided before every member with data has answered.
 // - A setting in which no member has a say stays undecided. So `backup-encryption` becomes `yes` whenever keys appear.
+// - A cluster that was restored to a moment before the decision gets no less than the old cluster had later.
 // - The decision never replaces a value that a command has set (src/engine/machine/own-records.ts).
 import { type BackupPolicy, longestRetention } from '../../base/backup-policy.ts';
 import { isCount, isRecord } from '../../base/checks.ts';
@@ -146,13 +147,15 @@ export class JointSettings {
   }
 
   get #ownWishes(): Wishes {
-    const { config } = this.#server.options;
+    const { config, protection = {} } = this.#server.options;
     const { values } = config;
     const ofKeys = values['object-store-key-file'] === '' ? undefined : YES;
     const hasRetention = values['object-store'] !== '' || config.isGiven('snapshot-retention');
+    const retention = hasRetention ? values['snapshot-retention'] : undefined;
     return {
-      'snapshot-retention': hasRetention ? values['snapshot-retention'] : undefined,
-      'backup-encryption': { yes: YES, no: NO, auto: ofKeys }[values['backup-encryption']],
+      'snapshot-retention': longestRetention([retention, protection['snapshot-retention']]),
+      'backup-encryption':
+        protection['backup-encryption'] ?? { yes: YES, no: NO, auto: ofKeys }[values['backup-encryption']],
       'memcached-database': values['memcached-database'],
       'memcached-maxmemory': values['memcached-maxmemory'],
       'cluster-enabled': Number(values['cluster-enabled']),

@@ -126,6 +126,18 @@ export async function findSuccessors(
   if (damage !== undefined) throw damage;
 }
 
+/** Returns the ids of the clusters that have replaced this one, and of those that have replaced them in turn. */
+export async function descendantsOf(store: ObjectStore, clusterId: string): Promise<string[]> {
+  const records: Array<ClusterRecord | undefined> = [];
+  for await (const id of eachCluster(store)) records.push(await intactRecord(store, id));
+  const line = new Set([clusterId]);
+  // The loop also visits what it adds.
+  for (const id of line)
+    for (const record of records)
+      if (record?.predecessor === id && !(await isDisowned(store, record.clusterId))) line.add(record.clusterId);
+  return [...line].slice(1);
+}
+
 const lastIndexOf = ({ snapshots, segments }: Awaited<ReturnType<typeof listEnds>>): number =>
   greatest([...snapshots.map(({ index }) => index), ...segments.map(({ lastIndex }) => lastIndex)], 0);
 

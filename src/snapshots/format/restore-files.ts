@@ -6,8 +6,9 @@
 //   restore/restore.json   written last: without it, the folder is ignored
 //
 // restore.json, format 1: one JSON object, {"format": 1, "clusterId": …, "index": …, "term": …, "timeMs": …, "digest":
-// …, "members": […], "predecessor": …}. Valid: the format is known and every field has its type. Index, term and digest must equal those
-// in the other two files, which loading checks.
+// …, "members": […], "predecessor": …, "protection": {SETTING: …}}. Valid: the format is known and every field has its
+// type. Index, term and digest must equal those in the other two files, which loading checks.
+import { type BackupProtection, isBackupProtection } from '../../base/backup-policy.ts';
 import { isCount, isRecord } from '../../base/checks.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 
@@ -46,11 +47,12 @@ export interface RestoreMeta {
   readonly members?: readonly RestoredMember[];
   /** Id of the cluster that was restored. Missing as `members` is. */
   readonly predecessor?: string;
+  readonly protection?: BackupProtection | undefined;
 }
 
 export function encodeRestoreMeta(meta: RestoreMeta): string {
-  const { clusterId, index, term, timeMs, digest, members, predecessor } = meta;
-  return `${JSON.stringify({ format: RESTORE_FORMAT_VERSION, clusterId, index, term, timeMs, digest, members, predecessor })}\n`;
+  const { clusterId, index, term, timeMs, digest, members, predecessor, protection } = meta;
+  return `${JSON.stringify({ format: RESTORE_FORMAT_VERSION, clusterId, index, term, timeMs, digest, members, predecessor, protection })}\n`;
 }
 
 /** Decodes restore.json. Throws DATA_DIR with a text that begins with `where`. */
@@ -68,7 +70,10 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
     throw damaged(errorText(thrown));
   }
   if (typeof file !== 'object' || file === null) throw damaged('it is not a JSON object');
-  const { format, clusterId, index, term, timeMs, digest, members, predecessor } = file as Record<string, unknown>;
+  const { format, clusterId, index, term, timeMs, digest, members, predecessor, protection } = file as Record<
+    string,
+    unknown
+  >;
   if (format !== RESTORE_FORMAT_VERSION) {
     throw new OperationalError(
       'DATA_DIR',
@@ -80,7 +85,16 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
   if (!isCount(term) || !isCount(timeMs)) throw damaged('term or timeMs');
   if (typeof digest !== 'string' || !/^[0-9a-f]{16}$/.test(digest)) throw damaged('digest');
   if (predecessor !== undefined && typeof predecessor !== 'string') throw damaged('predecessor');
-  const meta = { clusterId, index, term, timeMs, digest, ...(predecessor === undefined ? {} : { predecessor }) };
+  if (protection !== undefined && !isBackupProtection(protection)) throw damaged('protection');
+  const meta = {
+    clusterId,
+    index,
+    term,
+    timeMs,
+    digest,
+    ...(protection && { protection }),
+    ...(predecessor === undefined ? {} : { predecessor }),
+  };
   if (members === undefined) return meta;
   if (!Array.isArray(members) || members.length === 0 || !members.every(isRestoredMember)) throw damaged('members');
   return { ...meta, members };

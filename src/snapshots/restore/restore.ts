@@ -7,6 +7,7 @@
 //   archive means its end, and the result says so.
 // - Damaged snapshots and segments are passed over if others lead to the same state.
 import { assert } from '../../base/assert.ts';
+import type { BackupProtection } from '../../base/backup-policy.ts';
 import { type ConfigurationAt, decodeConfiguration } from '../../base/configuration.ts';
 import { entryIndex, entryKind } from '../../base/entry.ts';
 import { OperationalError } from '../../base/errors.ts';
@@ -14,6 +15,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import type { Job } from '../../base/job.ts';
 import type { Moment } from '../../base/moment.ts';
+import { assignSetting, isReplicatedSettingValue, isSettingAt } from '../../base/replicated-settings.ts';
 import type { JointBackup } from '../../commands/machine-part.ts';
 import { dropParts } from '../../commands/parts/hidden.ts';
 import type { ApplySink } from '../../engine/machine/apply-sink.ts';
@@ -340,8 +342,15 @@ export function startOf(target: Moment | undefined, observer: ReplayObserver | u
 export const isAtOrBefore = ({ index, timeMs }: Pick<MachineState, 'index' | 'timeMs'>, target: Moment): boolean =>
   target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs;
 
-/** Prepares a restored machine for a new cluster, whose members are in restore.json. */
-export function beginNewCluster(machine: Machine, backup?: JointBackup): void {
+/**
+ * Prepares a restored machine for a new cluster, whose members are in restore.json. If its version lacks the settings
+ * of `protection`, the members bring them into their joint decision (src/server/config/joint-settings.ts).
+ */
+export function beginNewCluster(machine: Machine, backup?: JointBackup, protection: BackupProtection = {}): void {
+  const { settings, version } = machine;
+  for (const [name, value] of Object.entries(protection))
+    if (isSettingAt(version, name) && isReplicatedSettingValue(version, name, value))
+      assignSetting(settings, name, value);
   for (const part of machine.parts.all) part.beginCluster?.(backup);
   machine.configuration = undefined;
   machine.endTransfer();

@@ -62,7 +62,7 @@ test('the refusal is in snapshots, outlasts a restore, and raises an alert', () 
 test('holdfast restore says that its cluster will refuse writes', () => {
   const a = new Regions().add('a');
   const summary = (): string => {
-    const beginning = { machine: reloaded(a.node.machine), clusterId: 'a', members: undefined };
+    const beginning = { machine: reloaded(a.node.machine), clusterId: 'a', members: undefined, protection: {} };
     return directoriesFor(beginning, { dir: tempDir(), nodes: 1 }, undefined, restoreLines().line).summary;
   };
   expect(summary()).not.toContain('WRITABLE');

@@ -199,8 +199,8 @@ export class EmptyNode {
       span: (id, lastIndex) => begun((done) => done(spanIn(this.stored, id, lastIndex))),
       lastArchivedMs: (id) => begun((done) => done(spanIn(this.stored, id)?.toMs)),
       record: (record) => this.#slowly('record', () => void this.records.push(record)),
-      restore: (clusterId, moment, ignores = false) =>
-        this.#restore('restore', clusterId, [clusterId, moment, ignores]),
+      restore: (clusterId, moment, ignores = false, protection) =>
+        this.#restore('restore', clusterId, [clusterId, moment, ignores, ...(protection ? [protection] : [])]),
       isDisowned: (id) =>
         begun((done) => done(this.silence ?? this.stored.some((one) => one.id === id && one.isDisowned === true))),
       successorsOf: () => {

@@ -158,7 +158,7 @@ describe('a late founder of a cluster that begins with a backup', () => {
     const n3 = late();
     expect(n3.round()).toMatchObject({ ...FINISHES, founding: { backup } });
     expect(n3.events.slice(-2)).toEqual(['restore', 'create']);
-    expect(n3.restores).toEqual([['old', { kind: 'index', index: backup.index }, false]]);
+    expect(n3.restores).toEqual([['old', { kind: 'index', index: backup.index }, false, {}]]);
     expect(n3.reasons).toEqual(['the backup of cluster old is being restored']);
   });
 

@@ -17,6 +17,7 @@ const { wishesOf } = ManualNode;
 afterEach(() => {
   ManualNode.othersVersion = MACHINE_VERSION;
   ManualNode.wishesOf = wishesOf;
+  ManualNode.serverOptions = {};
 });
 
 /** Returns the leader of a cluster at the previous machine version, whose other members have these wishes. */
@@ -112,6 +113,16 @@ test('the keys of any member turn encryption on, and only an operator turns it o
   expect(ask(node, 'CONFIG SET backup-encryption no')).toBe('+OK\r\n');
   policyOf(node, { isEncrypted: true });
   expect(policyOf(settle(node))?.encryption).toBe('no');
+});
+
+test('a cluster that was restored to a moment before its upgrade keeps what it had decided later', () => {
+  const protection = { 'snapshot-retention': 90 * DAY, 'backup-encryption': YES };
+  ManualNode.serverOptions = { protection };
+  const node = older([{}, {}], ...STORE);
+  expect(policyOf(node)).toMatchObject({ longestSeconds: 90 * DAY, encryption: 'yes' });
+  expect(upgrade(node).machine.settings).toMatchObject(protection);
+  expect(ask(node, `CONFIG SET snapshot-retention ${DAY} backup-encryption no`)).toBe('+OK\r\n');
+  expect(policyOf(settle(node))).toMatchObject({ retentionSeconds: DAY, encryption: 'no' });
 });
 
 test('encrypted objects in the store turn encryption on', () => {

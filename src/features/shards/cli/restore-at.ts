@@ -59,7 +59,7 @@ export async function restoreShardsAt(args: readonly string[]): Promise<void> {
   if (!order.dryRun) assertEmpty(order.dir);
   const named = await openNamedStore(rest);
   try {
-    await new JointRestore(named.store, await clustersIn(named), order).run(moment, first);
+    await new JointRestore(named, await clustersIn(named), order).run(moment, first);
   } finally {
     named.store.close();
   }
@@ -132,6 +132,7 @@ function archiveOf(store: ObjectStore, clusterId: string): ReadUpTo {
 
 class JointRestore {
   readonly #store: ObjectStore;
+  readonly #openPlain: NamedStore['openPlain'];
   readonly #stored: readonly StoredCluster[];
   readonly #order: Order;
   readonly #terminal = restoreLines();
@@ -142,8 +143,9 @@ class JointRestore {
   /** Reasons why clusters cannot be restored, by their ids. */
   readonly #unusable = new Map<string, string>();
 
-  constructor(store: ObjectStore, stored: readonly StoredCluster[], order: Order) {
+  constructor({ store, openPlain }: NamedStore, stored: readonly StoredCluster[], order: Order) {
     this.#store = store;
+    this.#openPlain = openPlain;
     this.#stored = stored;
     this.#order = order;
   }
@@ -223,7 +225,7 @@ class JointRestore {
     const { copy, dir, dryRun, nodes } = this.#order;
     out(`${nameOf(cluster)} in ${this.#store.location}`);
     const members = cluster.record?.founders?.map(() => ({}));
-    const backup = { store: this.#store, clusterId: cluster.id, members };
+    const backup = { store: this.#store, openPlain: this.#openPlain, clusterId: cluster.id, members };
     const beginning = await ofBackup(backup, moment, copy, events.progress, out);
     const { machine } = beginning;
     try {
