@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest';
 import { MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { gatherShardAlerts } from '../../../src/features/shards/server/alerts.ts';
+import { ownReport } from '../../../src/features/shards/server/own-report.ts';
+import { ManualNode } from '../../server/manual-node.ts';
 
 const members = (health = 'online'): object[] => [
   { id: 1, name: 'n1', health: 'online' },
@@ -66,4 +68,22 @@ test('a slot whose move ends between the reports of its two shards raises no ale
     [8192, 16383],
   ];
   expect(alertsOf(reports(moved, {}), reports(moved, { slots }))).toEqual([]);
+});
+
+test.each([
+  ['snapshot-retention', '0'],
+  ['backup-encryption', 'yes'],
+  ['object-store', '/other'],
+  ['cluster-name', 'other'],
+  ['maxmemory', '9000000'],
+])('shards that differ in %s raise an alert, unless one is silent or of the previous release', (name, value) => {
+  const reportOf = (...directives: string[]): object => {
+    const { server } = ManualNode.leader('--object-store', '/backup', ...directives);
+    return { directives: ownReport(server, [], '', undefined).directives };
+  };
+  const [usual, odd] = [reportOf(), reportOf(`--${name}`, value)];
+  expect(alertsOf(reports(usual, odd))).toEqual([`warning The shards do not agree on ${name}: a against b`]);
+  expect(alertsOf(reports(usual, odd), reports(odd, odd))).toEqual([]);
+  expect(alertsOf(reports(odd, {}))).toEqual([]);
+  expect(alertsOf(reports(usual, { ...odd, leader: 0 }))).toHaveLength(1);
 });

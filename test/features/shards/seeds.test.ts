@@ -156,6 +156,56 @@ test('a newcomer without the lines takes the retention and the encryption of the
   expect(b.server.joint.backupPolicy).toMatchObject({ retentionSeconds: 0, encryption: 'yes' });
 });
 
+describe("the backup's settings", () => {
+  const retention = (seconds: number): string[] => ['--snapshot-retention', String(seconds)];
+  const policiesOf = (nodes: readonly ManualNode[]): unknown[] =>
+    nodes.map(({ server: { joint } }) => [joint.backupPolicy.retentionSeconds, joint.backupPolicy.encryption]);
+
+  function shards(version: number, ...files: ReadonlyArray<readonly string[]>): [Sharing, ManualNode[]] {
+    const sharing = new Sharing();
+    const nodes = files.map((file, i) => {
+      const node = sharing.start(`s${i}`, [...RUNNING, ...file], { slots: `${i}`, hasSeeds: i > 0, version });
+      sharing.settle();
+      return node;
+    });
+    return [sharing, nodes];
+  }
+
+  test.each([
+    [[5000, 90_000, 4000], 90_000],
+    [[0, 90_000, 100_000], 0],
+  ])('upgraded shards take the longest of the retentions %j, and the encryption of any', (seconds, longest) => {
+    const files = seconds.map((one, i) => [...retention(one), ...(i === 2 ? ['--object-store-key-file', '/k'] : [])]);
+    const [sharing, nodes] = shards(MACHINE_VERSION_FLOOR, files[0]!, files[1]!, files[2]!);
+    const warnings = warningsOf(nodes[0]!);
+    for (const node of nodes) {
+      node.othersRun(MACHINE_VERSION);
+      sharing.settle();
+    }
+    expect(policiesOf(nodes)).toEqual(Array(3).fill([longest, 'yes']));
+    expect(warnings).not.toContainEqual(expect.objectContaining({ error: expect.anything() as unknown }));
+    run(nodes[0]!, 'CONFIG SET snapshot-retention 6000 backup-encryption no');
+    sharing.settle();
+    expect(policiesOf(nodes)).toEqual(Array(3).fill([6000, 'no']));
+  });
+
+  test("a newcomer's longer retention reaches no running shard", () => {
+    const [, nodes] = shards(MACHINE_VERSION, retention(5000), retention(0));
+    expect(policiesOf(nodes)).toEqual(Array(2).fill([5000, 'auto']));
+  });
+
+  test.each([7000, 8000, 9000, 0])('restored shards take the retention %i that only one archive had', (seconds) => {
+    const [sharing, nodes] = shards(MACHINE_VERSION, [], []);
+    run(nodes[0]!, 'CONFIG SET snapshot-retention 6000');
+    sharing.settle();
+    const { settings, stamps } = nodes[1]!.machine;
+    settings['snapshot-retention'] = seconds;
+    stamps.changes++;
+    sharing.settle();
+    expect(policiesOf(nodes)).toEqual(Array(2).fill([seconds, 'auto']));
+  });
+});
+
 describe('a link that moves between a list and its items, to a node that has other ones', () => {
   function settleWithStandIn(sharing: Sharing): void {
     sharing.apart.add('copy');

@@ -1,5 +1,6 @@
 // Derives the alerts about all shards from their reports, the reply of HOLDFAST SHARDS.
 import type { Alert } from '../../../base/alert.ts';
+import { isReplicatedSetting } from '../../../base/replicated-settings.ts';
 import { slotCount, type SlotRange, slotRangesText, slotRangesWhere, SLOTS } from '../../../base/slot-ranges.ts';
 import type { OtherShardsApi } from '../machine/api.ts';
 import { type ShardReport, splitOfRoles, whyShardTooOld } from './report.ts';
@@ -23,8 +24,9 @@ export function gatherShardAlerts(others: Pick<OtherShardsApi, 'describe'>, done
       else done(alert('shards-unknown', 'warning', `The shards cannot be listed: ${answer.error}`, SEE_SHARDS));
     });
   describe((first) => {
-    // A move that has ended between the reports of its two shards looks like a fault, but only once.
-    if (slotAlerts(first).length + roleAlerts(first).length === 0) done(shardAlerts(first));
+    // A move or a change that has come between the reports of two shards looks like a fault, but only once.
+    if (slotAlerts(first).length + roleAlerts(first).length + directiveAlerts(first).length === 0)
+      done(shardAlerts(first));
     else describe((second) => done(shardAlerts(second)));
   });
 }
@@ -35,6 +37,7 @@ export const shardAlerts = (reports: readonly ShardReport[]): Alert[] => [
   ...reports.slice(1).flatMap(versionAlerts),
   ...slotAlerts(reports),
   ...roleAlerts(reports),
+  ...directiveAlerts(reports),
 ];
 
 function versionAlerts(report: ShardReport): Alert[] {
@@ -47,6 +50,22 @@ function versionAlerts(report: ShardReport): Alert[] {
 function roleAlerts(reports: readonly ShardReport[]): Alert[] {
   const split = splitOfRoles(reports);
   return split === undefined ? [] : alert('shards-split', 'warning', `In this region, ${split}`, SEE_SHARDS);
+}
+
+function directiveAlerts(reports: readonly ShardReport[]): Alert[] {
+  // The report of a shard without a leader may be outdated, and one of release 0.17.1 has no directives.
+  const shards = reports.filter(
+    (one) => one.leader !== 0 && one.standing === undefined && one.directives !== undefined,
+  );
+  return [...new Set(shards.flatMap(({ directives = {} }) => Object.keys(directives)))].flatMap((directive) => {
+    const sides = [...Map.groupBy(shards, ({ directives }) => directives?.[directive]).values()];
+    if (sides.length < 2) return [];
+    const names = sides.map((side) => side.map(({ name }) => name).join(', ')).join(' against ');
+    const advice = isReplicatedSetting(directive)
+      ? `Run CONFIG SET ${directive} with the same value on each shard`
+      : 'Give each shard the same value in its configuration, and restart the members that you change';
+    return alert('shards-differ', 'warning', `The shards do not agree on ${directive}: ${names}`, advice);
+  });
 }
 
 function stateAlerts(report: ShardReport, isOwn: boolean): Alert[] {

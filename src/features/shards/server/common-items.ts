@@ -9,14 +9,24 @@
 // - All shards order two versions of an item alike, by time and then by hash, so they end with the same.
 // - A shard becomes an origin only if it serves slots and has found no other. So a newcomer's seeds reach no running
 //   shard, whatever its clock says. Times decide only between origins that did not know of each other.
+// - Shards of one origin can have different seeds for their backups, since an upgrade lets each decide by its own files.
+//   They all take the one that protects most. A shard first decides its own retention, which may be the longest.
 // - A list counts as taken only if each item came as listed, or later. The link may move between the two questions, to a
 //   member that is behind, or to a cluster that has replaced the shard.
 // - A standby takes items only from its primary, with their times. It hands them on, since the shards beside it take
 //   writes while a switchover is half done.
 // - A shard of the previous release may lack a setting. So a list without one means the default as its seed.
+import { protectionRank } from '../../../base/backup-policy.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
-import { IMPLIED_SETTINGS } from '../../../base/replicated-settings.ts';
+import {
+  BACKUP_SETTING_NAMES,
+  IMPLIED_SETTINGS,
+  isBackupSetting,
+  isSettingAt,
+  UNDECIDED,
+  YES,
+} from '../../../base/replicated-settings.ts';
 import { sha1Hex } from '../../../base/sha.ts';
 import { DEFAULT_USER, type UserState } from '../../../commands/acl/user.ts';
 import { isEarlier, ITEM_KINDS, type ItemKind, type Origin, SEED_MS } from '../../../commands/stamps.ts';
@@ -47,6 +57,9 @@ interface List {
   readonly digest: string;
 }
 
+/** Seeds that this shard takes from another: all, those that protect its backup more, or none. */
+type WantedSeeds = 'all' | 'protecting' | 'none';
+
 /** Release 0.17 puts this before the kind of some seeds. It means nothing here. */
 const HIDDEN = 'hidden ';
 /** Origin of shards that served before their logs kept one. They have exchanged their seeds one by one. */
@@ -54,11 +67,18 @@ const OLDER_SHARDS: Origin = { name: '', timeMs: 1 };
 /** Marks the list of such a shard until it has an origin: a newer shard must not get ahead of it. */
 const WAS_OLDER = 'older';
 const RETRY_MS = 1000;
+const RANK_DIGITS = String(Number.MAX_SAFE_INTEGER).length;
 
 const keyOf = ([kind, name]: Line): string => `${kind} ${name}`;
 const digestOf = (lines: readonly Line[]): string => sha1Hex(JSON.stringify(lines));
 const isSeed = ([, , timeMs]: Line): boolean => timeMs <= SEED_MS;
 const isVersion = (line: Line): line is Version => ITEM_KINDS.some((kind) => kind === line[0]);
+
+/** The settings of the backup get a text that sorts by their protection, so the safer value wins between equal times. */
+function hashOf(kind: string, name: string, text: string): string {
+  if (kind !== 'setting' || !isBackupSetting(name)) return sha1Hex(text);
+  return String(protectionRank(name, Number(text))).padStart(RANK_DIGITS, '0');
+}
 
 /** Returns the text that the absence of this item from a list stands for, or null if it is then missing. */
 function impliedText([kind, name]: Line): string | null {
@@ -67,7 +87,7 @@ function impliedText([kind, name]: Line): string | null {
 
 function isImplied(line: Line): boolean {
   const text = impliedText(line);
-  return text !== null && isSeed(line) && line[3] === sha1Hex(text);
+  return text !== null && isSeed(line) && line[3] === hashOf(line[0], line[1], text);
 }
 
 const versionsIn = (lines: readonly Line[]): Version[] =>
@@ -92,6 +112,8 @@ export class CommonItems {
   #list: (List & { readonly of: string }) | undefined;
   /** Each shard's list that was last taken in whole. `isOlder`: it is marked with WAS_OLDER. */
   readonly #taken = new Map<string, { readonly digest: string; readonly isOlder: boolean }>();
+  /** Machine version and settings of the backup with which those lists were judged. */
+  #takenWith = '';
   /** Hashes of users' rules, so that a change of one user does not write out all. */
   readonly #hashes = new WeakMap<UserState, string>();
   #announced = '';
@@ -152,7 +174,7 @@ export class CommonItems {
     let hash = rules && this.#hashes.get(rules);
     if (hash === undefined) {
       const text = itemText(machine, kind, name);
-      hash = text === undefined ? '' : sha1Hex(text);
+      hash = text === undefined ? '' : hashOf(kind, name, text);
       if (rules !== undefined) this.#hashes.set(rules, hash);
     }
     return [kind, name, timeMs, hash];
@@ -190,6 +212,10 @@ export class CommonItems {
     this.#announced = digest;
     if (engine.machine.role.settingsRefusal !== undefined) return this.#taken.clear();
     if (this.#isBusy || nowMs < this.#retryMs) return;
+    const { settings, version } = engine.machine;
+    const takenWith = [version, BACKUP_SETTING_NAMES.map((name) => settings[name])].join();
+    if (takenWith !== this.#takenWith) this.#taken.clear();
+    this.#takenWith = takenWith;
     const origin = this.#ownOrigin();
     if (origin !== undefined) return this.#start(this.#become(origin));
     const news = this.#others.reports.filter((report) => this.#isNews(report) && this.#others.isLed(report.name));
@@ -251,12 +277,15 @@ export class CommonItems {
     const lines = (yield* this.#ask(shard, 'items')) as readonly Line[];
     const line = lines.find(([kind]) => kind === 'origin');
     const origin = line !== undefined && line[2] > 0 ? { name: line[1], timeMs: line[2] } : undefined;
-    const adopts = origin !== undefined && isEarlier(origin, this.#server.engine.machine.stamps.origin);
+    const own = this.#server.engine.machine.stamps.origin;
+    const adopts = origin !== undefined && isEarlier(origin, own);
+    const isSameOrigin = origin !== undefined && origin.name === own?.name && origin.timeMs === own.timeMs;
+    const seeds = adopts ? 'all' : isSameOrigin ? 'protecting' : 'none';
     let isWhole = true;
     const listed = new Map(versionsIn(lines).map((version) => [keyOf(version), version]));
-    for (const wanted of this.#wantedOf(lines, adopts)) {
+    for (const wanted of this.#wantedOf(lines, seeds)) {
       const [kind, name] = wanted;
-      const error = yield* this.#takeItem(shard, wanted, listed.get(keyOf(wanted)), adopts);
+      const error = yield* this.#takeItem(shard, wanted, listed.get(keyOf(wanted)), seeds);
       if (error === undefined) continue;
       isWhole = false;
       const problem = `${kind} ${name} ${error}`;
@@ -276,23 +305,34 @@ export class CommonItems {
    * Returns the items to take. Own seeds that the other lacks go first, and then the oldest, so that a function which has
    * changed its library leaves the old one first.
    */
-  #wantedOf(lines: readonly Line[], adopts: boolean): Version[] {
+  #wantedOf(lines: readonly Line[], seeds: WantedSeeds): Version[] {
     const own = new Map(versionsIn(this.#current.lines).map((version) => [keyOf(version), version]));
     const theirs = versionsIn(lines);
     const listed = new Set(theirs.map(keyOf));
     // The other shard may lack a setting, which then stays unless its default is implied.
     const unset = [...own.values()].filter(
-      (one) => adopts && isSeed(one) && (one[0] !== 'setting' || impliedText(one) !== null) && !listed.has(keyOf(one)),
+      (one) =>
+        seeds === 'all' &&
+        isSeed(one) &&
+        (one[0] !== 'setting' || impliedText(one) !== null) &&
+        !listed.has(keyOf(one)),
     );
-    return [...unset, ...theirs.filter((one) => this.#replaces(one, own.get(keyOf(one)), adopts))];
+    return [...unset, ...theirs.filter((one) => this.#replaces(one, own.get(keyOf(one)), seeds))];
   }
 
-  /** `adopts`: this shard takes the other's seeds in place of its own. */
-  #replaces(theirs: Version, own: Version | undefined, adopts: boolean): boolean {
+  #replaces(theirs: Version, own: Version | undefined, seeds: WantedSeeds): boolean {
     if (!isSeed(theirs)) return isLater(theirs, own);
-    if (!adopts || (own !== undefined && !isSeed(own))) return false;
+    if (seeds === 'none' || (own !== undefined && !isSeed(own))) return false;
+    if (seeds === 'protecting') return this.#protectsMore(theirs);
     // An equal seed is taken too, so that its stamp says that it came from another shard.
     return theirs[3] !== own?.[3] || this.#server.engine.machine.stamps.find(theirs[0], theirs[1]) === undefined;
+  }
+
+  #protectsMore([kind, name, , hash]: Version): boolean {
+    const { settings, version } = this.#server.engine.machine;
+    if (kind !== 'setting' || !isBackupSetting(name) || !isSettingAt(version, name)) return false;
+    const mayTake = name === 'backup-encryption' ? hash === hashOf(kind, name, `${YES}`) : settings[name] !== UNDECIDED;
+    return mayTake && hash > this.#versionOf(kind, name)[3];
   }
 
   /** Returns an error text if the item was not taken although it should be. */
@@ -300,7 +340,7 @@ export class CommonItems {
     shard: string,
     [kind, name]: Version,
     listed: Version | undefined,
-    adopts: boolean,
+    seeds: WantedSeeds,
   ): Job<string | undefined> {
     const [version, sent] = (yield* this.#ask(shard, 'item', kind, name)) as readonly [Version, string | null];
     if (!isAsListed(version, listed)) return 'TRYAGAIN the item differs from its list';
@@ -308,8 +348,8 @@ export class CommonItems {
     const { accounts, engine, log } = this.#server;
     const stamp = engine.machine.stamps.find(kind, name);
     const own = this.#versionOf(kind, name);
-    if (!this.#replaces(version, stamp === undefined && own[3] === '' ? undefined : own, adopts)) return undefined;
-    const isAdopted = adopts && isSeed(version);
+    if (!this.#replaces(version, stamp === undefined && own[3] === '' ? undefined : own, seeds)) return undefined;
+    const isAdopted = isSeed(version);
     const lacksPassword = isAdopted && text === null && this.#needsRequirepass(kind, name);
     if (lacksPassword)
       log.warn({ shard }, 'the other shards leave the default user to requirepass, which is not set here');

@@ -1,15 +1,21 @@
 // Makes this node's report of its own shard.
+import { isJointSetting, REPLICATED_SETTING_NAMES, ReplicatedSettings } from '../../../base/replicated-settings.ts';
+import { sha1Hex } from '../../../base/sha.ts';
 import type { SlotRange } from '../../../base/slot-ranges.ts';
+import { storeAddressOf } from '../../../base/store-address.ts';
 import type { GroupMember } from '../../../commands/api.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { reportedMembers } from '../../../server/topology.ts';
 import { ownershipOf } from '../machine/part.ts';
 import type { ShardReport } from './report.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'engine' | 'options' | 'profiles'>;
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'joint' | 'options' | 'profiles'>;
+
+const DEFAULTS = new ReplicatedSettings();
+const HASH_DIGITS = 8;
 
 /** Returns the slots whose clients belong here. */
-export function ownSlots({ engine, options }: Host): readonly SlotRange[] {
+export function ownSlots({ engine, options }: Pick<Host, 'engine' | 'options'>): readonly SlotRange[] {
   const { isSharded, owned } = ownershipOf(engine.machine);
   return isSharded ? owned.ranges : options.config.values['shard-slots'];
 }
@@ -43,11 +49,26 @@ export function ownReport(
     members: reportedMembers(server, members),
     slots: ownSlots(server),
     items,
+    ...(machine.bootstrapped && !engine.loading && { directives: directivesOf(server) }),
     keys: machine.bootstrapped ? machine.keyspace.database(0).size : 0,
     usedBytes: machine.bootstrapped ? machine.keyspace.usedBytes : 0,
     machineVersion: machine.version,
     ...stateOf(server, waiting),
   };
+}
+
+/** Of the joint settings, only those of the backup concern a shard. A restore of all shards needs one store and name. */
+function directivesOf({ engine, joint, options: { config } }: Host): Record<string, string> {
+  const { settings } = engine.machine;
+  const changed = REPLICATED_SETTING_NAMES.filter((name) => !isJointSetting(name) && settings[name] !== DEFAULTS[name]);
+  const values = Object.entries({
+    ...Object.fromEntries(changed.map((name) => [name, settings[name]])),
+    'snapshot-retention': config.joint('snapshot-retention'),
+    'backup-encryption': joint.backupPolicy.encryption === 'yes',
+    'object-store': storeAddressOf(config.values['object-store']),
+    'cluster-name': config.values['cluster-name'],
+  });
+  return Object.fromEntries(values.map(([name, value]) => [name, sha1Hex(String(value)).slice(0, HASH_DIGITS)]));
 }
 
 function stateOf(server: Host, waiting: string | undefined): Partial<ShardReport> {

@@ -1,5 +1,6 @@
 // Report: what a shard says of itself. Nodes exchange reports as JSON, keep them in their data directory, and show them
 // in HOLDFAST SHARDS. Readers ignore fields that they don't know.
+import { isRecord } from '../../../base/checks.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { SLOTS, type SlotRange } from '../../../base/slot-ranges.ts';
 import { isAnnounced } from '../../../server/announced.ts';
@@ -15,6 +16,8 @@ export interface ShardReport extends ClusterReport {
   readonly slots: readonly SlotRange[];
   /** Digest of its users, libraries and settings. */
   readonly items: string;
+  /** Hashes of the directives that must be the same on all shards, without those that have their defaults. */
+  readonly directives?: Readonly<Record<string, string>>;
   readonly keys: number;
   readonly usedBytes: number;
   /** Slots that are ordered to move, and have not left yet. */
@@ -91,13 +94,15 @@ const isMove = (value: unknown): boolean => isText(fieldsOf(value)['to']) && are
 
 function hasValidExtras(value: unknown): boolean {
   const { moves = [], closed = [], waiting = '', standing = '', lines = [], outsiders = [] } = fieldsOf(value);
-  const { predecessor = '', rosterId = '', pairedAs = '', machineVersion = 0 } = fieldsOf(value);
+  const { predecessor = '', rosterId = '', pairedAs = '', machineVersion = 0, directives = {} } = fieldsOf(value);
   return (
     Array.isArray(moves) &&
     moves.every(isMove) &&
     areRanges(closed) &&
     [waiting, standing, predecessor, rosterId, pairedAs].every(isText) &&
     areLines(lines) &&
+    isRecord(directives) &&
+    Object.values(directives).every(isText) &&
     isCount(machineVersion) &&
     Array.isArray(outsiders) &&
     outsiders.every((one) => fieldsOf(one)['outsiders'] === undefined && isReport(one))
