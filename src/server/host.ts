@@ -1,5 +1,5 @@
 // Interfaces through which the server's parts and features see it. server.ts implements them, and no part imports that.
-import type { BackupProtection } from '../base/backup-policy.ts';
+import type { BackupPolicy, BackupProtection } from '../base/backup-policy.ts';
 import type { MemberAddress } from '../base/configuration.ts';
 import type { Endpoint } from '../base/endpoint.ts';
 import type { ClientSocket } from '../base/interfaces/client-listener.ts';
@@ -45,7 +45,6 @@ import type { DivergenceNote, DivergenceStore } from './agreement/divergence-not
 import type { Announced, Audience } from './announced.ts';
 import type { OtherClusters, SlotShare } from './cluster-report.ts';
 import type { Config } from './config/config.ts';
-import type { JointSettings } from './config/joint-settings.ts';
 import type { EffectStream } from './effects/effect-stream.ts';
 import type { Expiry } from './expiry.ts';
 import type { MemberHealth } from './info/member-health.ts';
@@ -286,7 +285,7 @@ export interface ServerHost extends ServerApi {
     closesFor(session: SessionView, error: string): boolean;
   };
   readonly snapshots: Snapshots;
-  readonly joint: JointSettings;
+  readonly joint: { readonly backupPolicy: BackupPolicy };
   readonly divergence: DivergenceApi & {
     readonly whyOut: string | undefined;
     readonly note: DivergenceNote | undefined;
