@@ -4,7 +4,7 @@
 // What must hold:
 // - The result never protects less than the cluster did at its end, or a cluster that has replaced it did at its own.
 // - No record is applied, so a value counts even if it was refused, or was replaced since the newest snapshot.
-// - Damage ends no restore, since it may be the very reason for going back.
+// - Neither damage nor a missing right ends a restore, since either may be the very reason for going back.
 import { type BackupProtection, FULL_PROTECTION, protectionBeyond } from '../../base/backup-policy.ts';
 import { ENTRY_HEADER_BYTES, entryIndex, EntryKind, entryKind } from '../../base/entry.ts';
 import { OperationalError } from '../../base/errors.ts';
@@ -23,6 +23,8 @@ import type { SurvivingLog } from './survivor.ts';
 
 /** Beginning of the command by which a shard takes a setting from another. */
 const SHARD_TAKE = Buffer.from('*7\r\n$8\r\nHOLDFAST\r\n$9\r\nSHARDTAKE\r\n$7\r\nsetting\r\n', 'latin1');
+/** Unreadable segments after which a backup is given up. With other keys or rights, each of a week's segments fails. */
+const UNREADABLE_SEGMENTS_MAX = 16;
 
 export interface History {
   readonly clusterId: string;
@@ -41,10 +43,7 @@ export async function laterProtection(machine: Machine, history: History, logger
     for (let index = Math.max(machine.appliedIndex, log.base.index) + 1; index <= log.lastIndex; index++)
       later.takeEntry(log.entry(index));
   try {
-    if (store !== undefined) {
-      await later.takeBackup(store, clusterId, machine.appliedIndex);
-      for (const id of await successorsOf(clusterId, openPlain)) await later.takeBackup(store, id, 0);
-    }
+    if (store !== undefined) await later.takeStore(store, clusterId, machine.appliedIndex, openPlain);
   } catch (thrown) {
     if (!(thrown instanceof OperationalError) || log === undefined) throw thrown;
     later.unreadable = thrown;
@@ -69,6 +68,9 @@ async function successorsOf(clusterId: string, openPlain: History['openPlain']):
     plain.close();
   }
 }
+
+const isUnreadable = (thrown: unknown): thrown is OperationalError =>
+  (thrown instanceof OperationalError && thrown.code === 'OBJECT_STORE_REFUSED') || isSnapshotError(thrown);
 
 /** Values of the backup's settings, from snapshots and from the log. */
 class LaterSettings {
@@ -98,8 +100,22 @@ class LaterSettings {
     }
   }
 
-  /** Reads the newest snapshot behind this entry, and the segments behind both, also past a gap. */
-  async takeBackup(store: ObjectStore, clusterId: string, afterIndex: number): Promise<void> {
+  /** Reads the cluster's backup behind this entry, and the backups of its successors. */
+  async takeStore(
+    store: ObjectStore,
+    clusterId: string,
+    afterIndex: number,
+    openPlain: History['openPlain'],
+  ): Promise<void> {
+    await this.#unlessUnreadable(() => this.#takeBackup(store, clusterId, afterIndex));
+    await this.#unlessUnreadable(async () => {
+      for (const id of await successorsOf(clusterId, openPlain))
+        await this.#unlessUnreadable(() => this.#takeBackup(store, id, 0));
+    });
+  }
+
+  /** Reads the newest snapshot behind this entry, and the segments behind both, newest first and also past a gap. */
+  async #takeBackup(store: ObjectStore, clusterId: string, afterIndex: number): Promise<void> {
     const catalog = await readCatalog(store, clusterId);
     let readIndex = afterIndex;
     for (const { manifest } of soundSnapshots(catalog)) {
@@ -114,18 +130,24 @@ class LaterSettings {
       if (entryIndex(entry) > readIndex) this.takeEntry(entry);
       return true;
     };
-    for (const segment of catalog.segments)
-      if (segment.lastIndex > readIndex) await this.#unlessUnreadable(() => finished(read(segment, take)));
+    let failures = 0;
+    for (const segment of catalog.segments.filter(({ lastIndex }) => lastIndex > readIndex).reverse()) {
+      const isRead = await this.#unlessUnreadable(() => finished(read(segment, take)));
+      if (!isRead && ++failures === UNREADABLE_SEGMENTS_MAX) return;
+    }
   }
 
-  async #unlessUnreadable(read: () => Promise<void>): Promise<void> {
+  /** Returns false if the objects were passed over. */
+  async #unlessUnreadable(read: () => Promise<void>): Promise<boolean> {
     try {
       await read();
+      return true;
     } catch (thrown) {
-      if (!isSnapshotError(thrown)) throw thrown;
+      if (!isUnreadable(thrown)) throw thrown;
       this.unreadable = thrown;
       // An object whose key is missing shows that the encryption is on, and hides all that was decided since.
       if (thrown.code === 'ENCRYPTION_KEY') this.#take(Object.entries(FULL_PROTECTION));
+      return false;
     }
   }
 }
