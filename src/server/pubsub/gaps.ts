@@ -58,6 +58,7 @@ export class Gaps implements CommandCheck {
   /** True from the start, and from the end of a period without a leader, until this node follows the log. */
   #hasLapsed = true;
   #hasLeft = false;
+  /** True from a record that counts this node as empty until the end of that apply. */
   #wasCountedEmpty = false;
   /** Clients whose subscribe waits. */
   readonly #stalled = new Set<SessionView>();
