@@ -78,7 +78,7 @@ export function popFirst(context: CommandContext, type: ValueType, first: number
 }
 
 /** Lets the client's node see a pop, so that it can put the elements back if the client is gone. */
-function shown(context: CommandContext, by: PutBackCommand, pop: Pop): Pop {
+export function shown(context: CommandContext, by: PutBackCommand, pop: Pop): Pop {
   const { listener, mayWait } = context;
   if (!mayWait || listener?.pops === undefined) return pop;
   return (i, key) => listener.pops!(context, key, by, () => pop(i, key));

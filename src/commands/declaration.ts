@@ -161,7 +161,7 @@ interface CommandTraits {
    * take their jobs by it and nothing else would free the memory. Full segments refuse it.
    */
   readonly onlyMoves?: boolean;
-  /** True if the command may take elements from a list or sorted set for its reply alone, which `reliable-pops` covers. */
+  /** True if the command takes elements from a list or sorted set in a way that `reliable-pops` may cover. */
   readonly popsElements?: boolean;
   /** Needs only the records of its keys, so their cold values are not fetched for it. */
   readonly ignoresValues?: true | ((args: Args) => boolean);

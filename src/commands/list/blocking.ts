@@ -6,20 +6,20 @@ import {
   multiPopError,
   multiPopOrWait,
   popOrWait,
+  shown,
   timeoutAt,
   timeoutError,
   waitFor,
 } from '../blocking.ts';
-import type { CommandContext, PutBackCommand } from '../context.ts';
+import type { CommandContext } from '../context.ts';
 import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effects/events.ts';
 import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { isKept } from '../pops/keeping.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { moveElement, parseMultiPop, popSome } from './commands.ts';
 import { asLmove, asRpoplpush } from './propagation.ts';
-import { endAt, popElements } from './values.ts';
-
-const pushAt = (atHead: boolean): PutBackCommand => (atHead ? 'LPUSH' : 'RPUSH');
+import { endAt, popElements, pushAt } from './values.ts';
 
 function handlePop(context: CommandContext, atHead: boolean): void {
   popOrWait(context, ValueType.list, pushAt(atHead), (i, key) => {
@@ -36,8 +36,13 @@ function handleMove(context: CommandContext, fromHead: boolean, toHead: boolean)
   const timeoutMs = timeoutAt(args, args.count - 1);
   if (typeof timeoutMs === 'string') return reply.error(timeoutMs);
   const from = lookupAwaited(context, 1);
-  if (from !== 0) moveElement(context, from, fromHead, toHead);
-  else if (!waitFor(context, ValueType.list, 1, 2, timeoutMs)) reply.null();
+  if (from === 0) {
+    if (!waitFor(context, ValueType.list, 1, 2, timeoutMs)) reply.null();
+    return;
+  }
+  const move = (): void => moveElement(context, from, fromHead, toHead);
+  if (isKept(context, from)) shown(context, pushAt(fromHead), move)(1, from);
+  else move();
 }
 
 function handleBlmove(context: CommandContext): void {
@@ -106,6 +111,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     arity: 4,
     flags: ['write', 'denyoom', 'noscript', 'blocking'],
     onlyMoves: true,
+    popsElements: true,
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '2.2.0',
@@ -120,6 +126,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     arity: 6,
     flags: ['write', 'denyoom', 'noscript', 'blocking'],
     onlyMoves: true,
+    popsElements: true,
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '6.2.0',

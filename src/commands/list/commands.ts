@@ -13,10 +13,11 @@ import { eventByEnd, eventThenDel, lmoveEvents, rpoplpushEvents } from '../effec
 import { asSent, byHandler } from '../effects/propagation.ts';
 import { Errors, wrongArity } from '../errors.ts';
 import { countedKeysAreAbsent, firstKeyIsAbsent } from '../no-change.ts';
+import { keepMove } from '../pops/keeping.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { asLmove, asRpoplpush } from './propagation.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
-import { blockFill, elementTooLong, endAt, isList, listsOf, popElements } from './values.ts';
+import { blockFill, elementTooLong, endAt, isList, listsOf, popElements, pushAt } from './values.ts';
 
 const positiveRange = 'ERR value is out of range, must be positive';
 const noKeys = 'ERR numkeys should be greater than 0';
@@ -122,6 +123,7 @@ export function moveElement(context: CommandContext, from: Handle, fromHead: boo
   const length = span.end - span.start;
   const element = length <= shortElement.length ? shortElement : arbitraryBytes(length);
   copyInto(span.bytes, span.start, span.end, element, 0);
+  keepMove(context, from, pushAt(fromHead), element, length);
   if (from === to) {
     lists.beginHere(db, from, fill);
     lists.remove();
@@ -260,6 +262,7 @@ export const listCommands: readonly CommandSpec[] = [
     arity: 3,
     flags: ['write', 'denyoom'],
     onlyMoves: true,
+    popsElements: true,
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '1.2.0',
@@ -274,6 +277,7 @@ export const listCommands: readonly CommandSpec[] = [
     arity: 5,
     flags: ['write', 'denyoom'],
     onlyMoves: true,
+    popsElements: true,
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '6.2.0',

@@ -3,7 +3,7 @@ import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
-import type { CommandContext } from '../context.ts';
+import type { CommandContext, PutBackCommand } from '../context.ts';
 import { Errors } from '../errors.ts';
 import { beginKeeping, endKeeping } from '../pops/keeping.ts';
 import type { Lists } from './lists.ts';
@@ -34,6 +34,8 @@ export function replyElement(context: CommandContext, lists: Lists): void {
   context.reply.bulk(bytes, start, end);
 }
 
+export const pushAt = (atHead: boolean): PutBackCommand => (atHead ? 'LPUSH' : 'RPUSH');
+
 /** Removes and replies elements from an end. There must be `count`. */
 export function popElements(context: CommandContext, key: Handle, atHead: boolean, count: number): void {
   const { db, keyspace } = context;
@@ -47,7 +49,7 @@ export function popElements(context: CommandContext, key: Handle, atHead: boolea
     if (atHead) lists.next();
     else lists.previous();
   }
-  if (kept !== undefined) endKeeping(context, key, atHead ? 'LPUSH' : 'RPUSH', count);
+  if (kept !== undefined) endKeeping(context, key, pushAt(atHead), count);
   lists.seek(key, atHead ? 0 : -count);
   lists.beginHere(db, key, blockFill(context));
   lists.removeMany(count);

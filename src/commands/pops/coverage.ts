@@ -25,6 +25,8 @@ const LAST_PRIORITY = Buffer.from(':9');
 const OF_RPOP = globsOf(['celery*', PRIORITY_LIST]);
 /** RQ's queues, also with a key prefix that ends in `rq`. */
 const OF_ANY_POP = globsOf(['rq:queue:*', '*[:/._]rq:queue:*', '*{rq}:queue:*']);
+/** End of the name of the list to which a worker of RQ with only one queue moves a job, until it has registered the job. */
+const INTERMEDIATE = Buffer.from(':intermediate');
 /** Sidekiq's sets of due jobs. In a namespace the name says too little, so the member must be one of its jobs. */
 const OF_SCRIPT = globsOf(['schedule', 'retry']);
 const OF_SCRIPT_IN_NAMESPACE = globsOf(['*:schedule', '*:retry']);
@@ -53,6 +55,9 @@ function isCeleryBrpop(args: Args): boolean {
   return false;
 }
 
+/** Returns the list to which a covered move from this key has gone. */
+export const destinationOf = (key: Uint8Array): Uint8Array => Buffer.concat([key, INTERMEDIATE]);
+
 export class Coverage {
   readonly setting: string;
   readonly old: Old;
@@ -78,6 +83,22 @@ export class Coverage {
     if (!this.#isAuto) return false;
     if (args.is(0, 'BRPOP') && (matches(OF_BRPOP, bytes, start, end) || isCeleryBrpop(args))) return true;
     return (args.is(0, 'RPOP') && matches(OF_RPOP, bytes, start, end)) || matches(OF_ANY_POP, bytes, start, end);
+  }
+
+  /**
+   * Returns whether this move between two lists is covered. Other libraries requeue what is left in the destination, so
+   * no pattern covers a move. RQ gives such a job up as failed.
+   */
+  ofMove(args: Args): boolean {
+    const { bytes } = args;
+    const suffixAt = args.end(2) - INTERMEDIATE.length;
+    return (
+      this.#isAuto &&
+      suffixAt > args.start(2) &&
+      compareBytes(bytes, suffixAt, args.end(2), INTERMEDIATE, 0, INTERMEDIATE.length) === 0 &&
+      compareBytes(bytes, args.start(1), args.end(1), bytes, args.start(2), suffixAt) === 0 &&
+      matchesAt(OF_ANY_POP, args, 1)
+    );
   }
 
   /** Returns whether a script may be covered when it takes a member from the key at this argument. */

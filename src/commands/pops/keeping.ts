@@ -5,8 +5,8 @@ import type { CommandContext } from '../context.ts';
 import type { ElementPacker, PutBackCommand } from './elements.ts';
 import type { KeptPop } from './saved.ts';
 
-export const isKept = ({ args, keptPops, mayWait }: CommandContext, key: Handle): boolean =>
-  mayWait && keptPops?.wants(args, key) === true;
+export const isKept = ({ args, command, keptPops, mayWait }: CommandContext, key: Handle): boolean =>
+  mayWait && keptPops?.wants(args, key, command?.onlyMoves === true) === true;
 
 /** Returns whether the running command's pop of this key is kept as a wake (kept-pops.ts). */
 export const makesWake = (context: CommandContext, key: Handle): boolean =>
@@ -24,6 +24,20 @@ export function endKeeping(context: CommandContext, key: Handle, by: PutBackComm
   const keptPops = context.keptPops!;
   if (makesWake(context, key)) keptPops.add(keptPops.popOf(context.db.number, key, by, count, keptPops.wakeTerm));
   else keep(context, keptPops.popOf(context.db.number, key, by, count));
+}
+
+/** Keeps the element that is about to move from this key, if that move is covered. */
+export function keepMove(
+  context: CommandContext,
+  key: Handle,
+  by: PutBackCommand,
+  element: Uint8Array,
+  length: number,
+): void {
+  if (!isKept(context, key)) return;
+  const keptPops = context.keptPops!;
+  keptPops.pack().add(element, 0, length);
+  keep(context, { ...keptPops.popOf(context.db.number, key, by, 1), isMove: true });
 }
 
 export function keep(context: CommandContext, pop: KeptPop): void {

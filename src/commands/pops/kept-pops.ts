@@ -5,6 +5,7 @@
 // - A client's pop that the setting covers (coverage.ts) is kept in the record that applies it, unless it runs in a
 //   script, a transaction or with an id. So is a script that amounts to a pop (script-pop.ts). It then ends exactly
 //   once: confirmed, returned, or dropped together with its database.
+// - A covered move is kept like a pop, although its element is in the destination meanwhile. It returns only from there.
 // - Any other blocking pop is kept if it has waited, and a record of another process serves it: a wake. Its client's
 //   node may have been silent for a while. A wake returns only if its client cannot get it (src/server/pops/grants.ts).
 // - Keys leave this cluster only after `drains` has found none of their pops kept. No other cluster knows of them.
@@ -124,8 +125,9 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   }
 
   /** Returns whether the running command's pop of this key will be kept. */
-  wants(args: Args, key: Handle): boolean {
+  wants(args: Args, key: Handle, isMove: boolean): boolean {
     if (this.popper === undefined) return false;
+    if (isMove) return this.coverage.ofMove(args);
     const { bytes, start, end } = this.#keyspace!.keySpan(key);
     return this.coverage.ofPop(args, bytes, start, end);
   }
@@ -164,6 +166,7 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
       elements,
       blocks: this.#packer.take(),
       wakeTerm,
+      isMove: false,
     };
   }
 
@@ -251,8 +254,8 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
     const holdText = this.hold === undefined ? '' : `pop-hold=${this.hold.slots.text},${this.hold.untilMs};`;
     if (this.#all.size === 0) return holdText;
     let sum = 0;
-    for (const { idText, db, key, deadlineMs, by, blocks, wakeTerm } of this) {
-      const head = `${idText},${db},${deadlineMs},${by},${key.length}${wakeTerm === 0 ? '' : `,${wakeTerm}`}`;
+    for (const { idText, db, key, deadlineMs, by, blocks, wakeTerm, isMove } of this) {
+      const head = `${idText},${db},${deadlineMs},${by},${key.length}${wakeTerm === 0 ? '' : `,${wakeTerm}`}${isMove ? ',move' : ''}`;
       for (const bytes of [Buffer.from(head), key, ...blocks]) sum = crc32(bytes, 0, bytes.length, sum);
     }
     return `${holdText}kept-pops=${this.#all.size},${sum};`;

@@ -42,6 +42,8 @@ export interface KeptPop extends PopId {
   readonly blocks: readonly Uint8Array[];
   /** For a wake, the term of the entry that has served it (kept-pops.ts). 0 for a pop that `reliable-pops` covers. */
   readonly wakeTerm: number;
+  /** True if the only element was moved to another list (coverage.ts). */
+  readonly isMove: boolean;
 }
 
 export const isWake = ({ wakeTerm }: KeptPop): boolean => wakeTerm !== 0;
@@ -64,16 +66,17 @@ type SavedPop = readonly [
   by: PutBackCommand,
   lengths: readonly number[],
   wakeTerm?: number,
+  isMove?: boolean,
 ];
 
 const damaged = (): Error => sidecarError('its kept pops are damaged');
 
 export function savePops(pops: readonly KeptPop[], hold: Hold | undefined): SavedParts {
   const keptPops = pops.map(
-    ({ node, boot, session, sequence, db, deadlineMs, by, key, blocks, wakeTerm }): SavedPop => {
+    ({ node, boot, session, sequence, db, deadlineMs, by, key, blocks, wakeTerm, isMove }): SavedPop => {
       const lengths = [key, ...blocks].map(({ length }) => length);
       const saved = [node, boot, session, sequence, db, deadlineMs, by, lengths] as const;
-      return wakeTerm === 0 ? saved : [...saved, wakeTerm];
+      return wakeTerm === 0 && !isMove ? saved : [...saved, wakeTerm, isMove];
     },
   );
   return {
@@ -86,7 +89,7 @@ export function savePops(pops: readonly KeptPop[], hold: Hold | undefined): Save
 }
 
 function popFrom(saved: SavedPop, source: PartSource): KeptPop {
-  const [node, boot, session, sequence, db, deadlineMs, by, lengths, wakeTerm = 0] = saved;
+  const [node, boot, session, sequence, db, deadlineMs, by, lengths, wakeTerm = 0, isMove] = saved;
   const areCounts = [node, boot, session, sequence, db, deadlineMs + 1, wakeTerm, ...lengths].every(isCount);
   if (!areCounts || !PUT_BACK_COMMANDS.includes(by)) throw damaged();
   const [key, ...blocks] = lengths.map((length) => {
@@ -98,7 +101,19 @@ function popFrom(saved: SavedPop, source: PartSource): KeptPop {
   if (key === undefined || counts.length === 0 || counts.includes(0)) throw damaged();
   const id = { node, boot, session, sequence };
   const elements = counts.reduce((sum, count) => sum + count);
-  return { ...id, idText: idTextOf(id), rank: 0, db, key, deadlineMs, by, elements, blocks, wakeTerm };
+  return {
+    ...id,
+    idText: idTextOf(id),
+    rank: 0,
+    db,
+    key,
+    deadlineMs,
+    by,
+    elements,
+    blocks,
+    wakeTerm,
+    isMove: isMove === true,
+  };
 }
 
 function holdFrom({ slots: text, untilMs }: Readonly<Record<string, unknown>>): Hold {

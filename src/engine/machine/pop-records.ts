@@ -7,12 +7,13 @@ import { must } from '../../base/assert.ts';
 import { printable } from '../../base/quoted.ts';
 import { keySlot } from '../../commands/cluster/slots.ts';
 import type { CommandContext } from '../../commands/context.ts';
+import { destinationOf } from '../../commands/pops/coverage.ts';
 import { elementsIn, putBackCommand } from '../../commands/pops/elements.ts';
 import type { KeptPops } from '../../commands/pops/kept-pops.ts';
-import { elementsOf, idTextOf, type KeptPop } from '../../commands/pops/saved.ts';
+import { idTextOf, type KeptPop } from '../../commands/pops/saved.ts';
 import type { SlotRules } from '../../commands/rules.ts';
 import { frameInto } from '../../resp/frame.ts';
-import { FirstError } from '../../resp/null-reply.ts';
+import { FirstError, NullReply } from '../../resp/null-reply.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
 import { PayloadReader, PopVerdict, readClient, type RecordView } from './record-codec.ts';
 
@@ -36,12 +37,14 @@ export function applyPops(context: CommandContext, record: RecordView, kept: Kep
     if (!isConfirmed) returning.push(pop);
   }
   kept.endOldHold(context.logTimeMs);
-  kept.lastReturnElements = elementsOf(returning);
+  kept.lastReturnElements = 0;
   const { reply } = context;
   let firstLoss: string | undefined;
   try {
     // Undoing the last pop first restores a list's order.
     for (const pop of returning.sort((a, b) => b.rank - a.rank)) {
+      if (pop.isMove && !takeFromDestination(context, pop, run)) continue;
+      kept.lastReturnElements += pop.elements;
       const error = putBack(context, pop, run);
       kept[error === undefined ? 'returnedElements' : 'lostElements'] += pop.elements;
       if (error !== undefined) firstLoss ??= lossText(pop, error);
@@ -59,6 +62,24 @@ export const POPS_LOST = 'LOST ';
 function lossText({ db, key }: KeptPop, error: string): string {
   const name = printable(Buffer.from(key.subarray(0, KEY_SHOWN_BYTES)).toString('latin1'), KEY_SHOWN_BYTES);
   return `${POPS_LOST}key ${name} in database ${db}: ${error}`;
+}
+
+class CountReply extends NullReply {
+  count = 0;
+
+  override integer(count: number): void {
+    this.count = count;
+  }
+}
+
+/** Returns false if the moved element is no longer there: a worker has then taken care of it. */
+function takeFromDestination(context: CommandContext, { blocks, by, db, key }: KeptPop, run: () => void): boolean {
+  const removed = (context.reply = new CountReply());
+  const element = must(elementsIn(blocks[0]!, by)?.[0]?.[0], 'a move has an element');
+  context.db = context.keyspace.database(db);
+  frameInto(context.args, ['LREM', destinationOf(key), '-1', element]);
+  run();
+  return removed.count > 0;
 }
 
 /** Returns an error text if the elements cannot return. A key that exists keeps its own TTL. */

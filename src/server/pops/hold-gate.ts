@@ -31,10 +31,10 @@ export class HoldGate implements CommandCheck {
     let isHeld = false;
     pushKeyPositions(spec, args, (i) => {
       if (isHeld || i >= args.count || !keptPops.holds(args.bytes, args.start(i), args.end(i))) return;
-      isHeld =
-        spec.group === 'scripting'
-          ? keptPops.coverage.mayBeOfScript(args, i)
-          : keptPops.coverage.ofPop(args, args.bytes, args.start(i), args.end(i));
+      const { coverage } = keptPops;
+      if (spec.group === 'scripting') isHeld = coverage.mayBeOfScript(args, i);
+      else if (spec.onlyMoves === true) isHeld = coverage.ofMove(args);
+      else isHeld = coverage.ofPop(args, args.bytes, args.start(i), args.end(i));
     });
     if (isHeld) this.#stalled.add(session);
     return isHeld;

@@ -26,8 +26,9 @@ const infoOf = ({ server }: ManualNode, name: string): number =>
 
 test('the cases cover every command that pops', () => {
   const declared = queues().node.machine.table.specs.filter((spec) => spec.popsElements === true);
-  // script-pops.test.ts has the scripts.
-  expect(new Set([...POPS.map((pop) => pop.split(' ')[0]!.toLowerCase()), 'eval', 'evalsha', 'fcall'])).toEqual(
+  // script-pops.test.ts and moves.test.ts have these.
+  const others = ['eval', 'evalsha', 'fcall', 'lmove', 'blmove', 'rpoplpush', 'brpoplpush'];
+  expect(new Set([...POPS.map((pop) => pop.split(' ')[0]!.toLowerCase()), ...others])).toEqual(
     new Set(declared.map(({ name }) => name)),
   );
 });
