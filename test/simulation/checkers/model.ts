@@ -97,7 +97,7 @@ export class Model {
 
   /** Applies an expiry record, from the active cycle or from a read. */
   expire(key: string, deadlineMs: number, seenAtMs: number): void {
-    if (key.startsWith('h')) {
+    if (key.startsWith('h') && !key.includes('.')) {
       for (const [field, versions] of this.#keys)
         if (field.startsWith(`${key}.`)) this.expire(field, versions.at(-1)!.deadlineMs, seenAtMs);
       return;
