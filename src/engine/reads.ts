@@ -234,9 +234,9 @@ export class Reads {
     const request = this.#request;
     if (request?.id !== id) return;
     this.#request = undefined;
-    // The clock that stamps the entries may be ahead of that of consensus, as after a move of slots.
+    // A leader judges by the clock that stamps its entries. That of consensus may differ, as after a move of slots.
     this.#cell.load();
-    this.#confirm(request, index, this.#cell.selfIsLeader ? Math.max(timeMs, this.#logClock.nowMs()) : timeMs);
+    this.#confirm(request, index, this.#cell.selfIsLeader ? this.#logClock.nowMs() : timeMs);
     this.#requestIfWanted();
     this.onApplied();
   }

@@ -120,6 +120,15 @@ describe('on a leader without a lease', () => {
     expect(reader.take()).toBe(':6000\r\n');
   });
 
+  test('a key does not expire early because the clock of consensus is ahead of the one that stamps the entries', () => {
+    const { node, reader, writer } = setUp();
+    writer.send('SET k v PX 100');
+    node.commitAll();
+    reader.send('PTTL k');
+    node.answerRead(node.machine.timeMs + 250);
+    expect(reader.take()).toBe(':100\r\n');
+  });
+
   test('an entry confirms no read that arrived after it had left', () => {
     const { node, reader, readAndWrite } = setUp();
     readAndWrite();
