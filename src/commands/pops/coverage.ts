@@ -86,18 +86,18 @@ export class Coverage {
   }
 
   /**
-   * Returns whether this move between two lists is covered. Other libraries requeue what is left in the destination, so
-   * no pattern covers a move. RQ gives such a job up as failed.
+   * Returns whether this move between two lists is covered. Only those of RQ can be, which gives a job up as failed if it
+   * stays in the destination. Other libraries requeue such a job themselves.
    */
   ofMove(args: Args): boolean {
     const { bytes } = args;
     const suffixAt = args.end(2) - INTERMEDIATE.length;
     return (
-      this.#isAuto &&
+      !this.old.popsLackAuto &&
       suffixAt > args.start(2) &&
       compareBytes(bytes, suffixAt, args.end(2), INTERMEDIATE, 0, INTERMEDIATE.length) === 0 &&
       compareBytes(bytes, args.start(1), args.end(1), bytes, args.start(2), suffixAt) === 0 &&
-      matchesAt(OF_ANY_POP, args, 1)
+      (matchesAt(this.#patterns, args, 1) || (this.#isAuto && matchesAt(OF_ANY_POP, args, 1)))
     );
   }
 

@@ -15,6 +15,7 @@ import type { SlotRules } from '../../commands/rules.ts';
 import { frameInto } from '../../resp/frame.ts';
 import { FirstError, NullReply } from '../../resp/null-reply.ts';
 import { NO_EXPIRY } from '../../store/keyspace/record.ts';
+import { ValueType } from '../../store/keyspace/types.ts';
 import { PayloadReader, PopVerdict, readClient, type RecordView } from './record-codec.ts';
 
 const KEY_SHOWN_BYTES = 128;
@@ -72,11 +73,13 @@ class CountReply extends NullReply {
   }
 }
 
-/** Returns false if the moved element is no longer there: a worker has then taken care of it. */
+/** Returns false if a worker has taken the moved element away by now, or if its queue could not take it back. */
 function takeFromDestination(context: CommandContext, { blocks, by, db, key }: KeptPop, run: () => void): boolean {
   const removed = (context.reply = new CountReply());
   const element = must(elementsIn(blocks[0]!, by)?.[0]?.[0], 'a move has an element');
   context.db = context.keyspace.database(db);
+  const queue = context.db.find(key, 0, key.length);
+  if (queue !== 0 && context.keyspace.type(queue) !== ValueType.list) return false;
   frameInto(context.args, ['LREM', destinationOf(key), '-1', element]);
   run();
   return removed.count > 0;

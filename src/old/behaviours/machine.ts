@@ -72,7 +72,7 @@ export const OF_MACHINE = {
   },
   popsLackAuto: {
     last: 17,
-    was: 'An empty reliable-pops keeps no pop, and auto and none are patterns like any other.',
+    was: 'An empty reliable-pops keeps no pop, auto and none are patterns like any other, and no move is kept.',
   },
   wakesAreNotKept: {
     last: 17,

@@ -1,5 +1,6 @@
 // A worker of RQ with one queue moves its job to another list, and RQ gives up a job that stays there.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { ManualNode } from '../manual-node.ts';
 import { beginHold, move, passOn, stuckWorker, until } from './handovers.ts';
@@ -78,13 +79,36 @@ test.each([
   ['auto', QUEUE, `${QUEUE}:mine`],
   ['auto', QUEUE, 'rq:queue:post:intermediate'],
   ['auto', 'jobs', 'jobs:intermediate'],
-  ['*', QUEUE, INTERMEDIATE],
+  ['*', QUEUE, `${QUEUE}:mine`],
+  ['none', QUEUE, INTERMEDIATE],
 ])('the value %s leaves a move from %s to %s alone', (value, from, to) => {
   const { worker, other, lists } = rq('--reliable-pops', value);
   other.ask('RPUSH', from, 'a');
   worker.ask('BLMOVE', from, to, 'LEFT', 'RIGHT', 1);
   worker.reset();
   expect(lists([from, to])).toEqual([[], ['a']]);
+});
+
+test("a job stays in the other list if its queue's name has got another type", () => {
+  const { worker, other, lists } = rq();
+  other.ask('RPUSH', QUEUE, 'a');
+  worker.ask(BLMOVE);
+  other.ask('SET', QUEUE, 'text');
+  worker.reset();
+  expect(lists([INTERMEDIATE])).toEqual([['a']]);
+});
+
+test.each([
+  [MACHINE_VERSION, [['a'], []]],
+  [MACHINE_VERSION_FLOOR, [[], ['a']]],
+])('a pattern at machine version %i leaves the lists as %j', (version, expected) => {
+  ManualNode.othersVersion = version;
+  onTestFinished(() => void (ManualNode.othersVersion = MACHINE_VERSION));
+  const { worker, other, lists } = rq('--reliable-pops', 'jobs');
+  other.ask('RPUSH jobs a');
+  worker.ask('BLMOVE jobs jobs:intermediate LEFT RIGHT 1');
+  worker.reset();
+  expect(lists(['jobs', 'jobs:intermediate'])).toEqual(expected);
 });
 
 test('a snapshot knows that the kept job was moved', () => {
@@ -101,10 +125,11 @@ test('a move of slots holds back new workers until the kept job has returned', a
   const keys = ['rq:queue:{b}', 'rq:queue:{b}:intermediate'];
   const take = `BLMOVE ${keys.join(' ')} LEFT RIGHT 1`;
   client.ask('CONFIG SET reliable-pops auto');
-  client.ask('RPUSH rq:queue:{b} a b');
+  client.ask('RPUSH rq:queue:{b} a b c');
   const stuck = stuckWorker(handover.giver, take);
   await beginHold(handover);
   late.send(take);
+  expect(client.ask('LMOVE rq:queue:{b} {b}:other RIGHT LEFT')).toBe('c');
   await passOn(handover, 200);
   expect(late.hasReply).toBe(false);
   stuck.reset();
