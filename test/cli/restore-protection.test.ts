@@ -62,12 +62,12 @@ test.each([
   expect(readIdentity(node).bootstrap).toEqual({ protection: settingsOf(90 * DAY, YES) });
 });
 
-test.each([YES, UNDECIDED])('it takes no later value that protects less: %i', async (encryption) => {
+test.each([YES, UNDECIDED])('a restore takes no later value that protects less: %i', async (encryption) => {
   const { restored } = await backup(setting(DAY, NO), 3, encryption);
   expect(await restored()).toMatchObject(settingsOf(7 * DAY, encryption));
 });
 
-test('it keeps a retention that came from another shard, also behind a damaged segment', async () => {
+test('a restore keeps a retention that came from another shard, also behind a damaged segment', async () => {
   const { store, objects, restored } = await backup((log) => {
     log.run(0, ['HOLDFAST', 'SHARDTAKE', 'setting', 'snapshot-retention', 0, log.timeMs, 0]);
   });
@@ -77,7 +77,7 @@ test('it keeps a retention that came from another shard, also behind a damaged s
   expect(await restored()).toMatchObject(settingsOf(0, UNDECIDED));
 });
 
-test('it keeps what a successor has decided, and all if that is encrypted with other keys', async () => {
+test('a restore keeps what a successor has decided, and all if that is encrypted with other keys', async () => {
   const { store, restored } = await backup(() => {});
   const log = new LogModel(new Prng(1));
   setting(90 * DAY, UNDECIDED)(log);

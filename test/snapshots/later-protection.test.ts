@@ -53,6 +53,6 @@ test("a restore needs no right to other clusters' folders", async () => {
   expect([protection, warning]).toEqual([{}, expect.stringContaining('cannot be read')]);
 });
 
-test('it fails if the store cannot be reached, since another try may find the settings', async () => {
+test('a restore fails if the store cannot be reached, since another try may find the settings', async () => {
   await expect(search('cluster-e/log/', 'OBJECT_STORE_UNREACHABLE')).rejects.toThrow('cluster-e/log/');
 });

@@ -104,7 +104,7 @@ export class Incarnations {
   }
 
   #store(name: string, value: string | number): void {
-    this.#options.remember(...namedValue(name, value));
+    this.#options.remember(...namedValue(name, value)); // at most 2: the name and the bytes
   }
 
   #storedNaming(node: number, name: string, indexName: string): Naming | undefined {

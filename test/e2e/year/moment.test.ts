@@ -54,8 +54,8 @@ test('a time means the cluster whose archive covers it, and is refused if none d
   await recover(early);
   const second = set.clusterId(0);
   expect(await set.send(0, 'GET', 'orders')).toBe('early');
-  const retention = async (): Promise<string> => String(await set.send(0, 'CONFIG', 'GET', 'snapshot-retention'));
-  expect(await retention()).toMatch(/\b7776000$/);
+  const retention = (): Promise<unknown> => set.send(0, 'CONFIG', 'GET', 'snapshot-retention');
+  expect(await retention()).toEqual(['snapshot-retention', '7776000']);
   await set.answers(0, 'CONFIG SET snapshot-retention 0', 'OK');
   await set.answers(0, 'SAVE', 'OK');
   const own = await writeAndSpoil('new');
@@ -72,5 +72,5 @@ test('a time means the cluster whose archive covers it, and is refused if none d
   await set.answers(0, 'SAVE', 'OK');
   await recover(late);
   expect(await set.send(0, 'GET', 'orders')).toBe('late');
-  expect(await retention()).toMatch(/\b0$/);
+  expect(await retention()).toEqual(['snapshot-retention', '0']);
 });

@@ -57,7 +57,7 @@ export function ownReport(
   };
 }
 
-/** Of the joint settings, only those of the backup concern a shard. A restore of all shards needs one store and name. */
+/** Hashes what all shards must share. That includes the backup's store and name, which a restore of all shards needs. */
 function directivesOf({ engine, joint, options: { config } }: Host): Record<string, string> {
   const { settings } = engine.machine;
   const changed = REPLICATED_SETTING_NAMES.filter((name) => !isJointSetting(name) && settings[name] !== DEFAULTS[name]);
