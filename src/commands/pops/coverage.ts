@@ -9,6 +9,7 @@ import { POPS_AUTO, POPS_NONE } from '../../base/replicated-settings.ts';
 import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import { globMatch } from '../common/glob.ts';
+import type { CommandDeclaration } from '../declaration.ts';
 
 type Globs = readonly Uint8Array[];
 
@@ -40,18 +41,21 @@ function matches(globs: Globs, bytes: Uint8Array, start: number, end: number): b
 const matchesAt = (globs: Globs, args: Args, i: number): boolean =>
   matches(globs, args.bytes, args.start(i), args.end(i));
 
-function isCeleryBrpop(args: Args): boolean {
+/** Returns whether the argument at `longer` is the one at `base` plus the suffix. */
+function isWithSuffix(args: Args, longer: number, base: number, suffix: Uint8Array): boolean {
   const { bytes } = args;
+  const suffixAt = args.end(longer) - suffix.length;
+  return (
+    suffixAt > args.start(longer) &&
+    compareBytes(bytes, suffixAt, args.end(longer), suffix, 0, suffix.length) === 0 &&
+    compareBytes(bytes, args.start(base), args.end(base), bytes, args.start(longer), suffixAt) === 0
+  );
+}
+
+function isCeleryBrpop(args: Args): boolean {
   const last = args.count - 2;
-  const suffixAt = args.end(last) - LAST_PRIORITY.length;
-  const endsInPriority =
-    suffixAt > args.start(last) &&
-    compareBytes(bytes, suffixAt, args.end(last), LAST_PRIORITY, 0, LAST_PRIORITY.length) === 0;
-  for (let i = 1; i <= last; i++) {
-    if (matchesAt(CELERY_SIGNS, args, i)) return true;
-    if (endsInPriority && compareBytes(bytes, args.start(i), args.end(i), bytes, args.start(last), suffixAt) === 0)
-      return true;
-  }
+  for (let i = 1; i <= last; i++)
+    if (matchesAt(CELERY_SIGNS, args, i) || isWithSuffix(args, last, i, LAST_PRIORITY)) return true;
   return false;
 }
 
@@ -77,8 +81,9 @@ export class Coverage {
     return matches(this.#patterns, bytes, start, end);
   }
 
-  /** Returns whether this pop command is covered when it takes from this key. */
-  ofPop(args: Args, bytes: Uint8Array, start: number, end: number): boolean {
+  /** Returns whether this command is covered when it takes from this key, by a pop or by a move. */
+  ofPop(command: CommandDeclaration | undefined, args: Args, bytes: Uint8Array, start: number, end: number): boolean {
+    if (command?.onlyMoves === true) return this.#ofMove(args);
     if (this.hasPatternFor(bytes, start, end)) return true;
     if (!this.#isAuto) return false;
     if (args.is(0, 'BRPOP') && (matches(OF_BRPOP, bytes, start, end) || isCeleryBrpop(args))) return true;
@@ -89,14 +94,10 @@ export class Coverage {
    * Returns whether this move between two lists is covered. Only those of RQ can be, which gives a job up as failed if it
    * stays in the destination. Other libraries requeue such a job themselves.
    */
-  ofMove(args: Args): boolean {
-    const { bytes } = args;
-    const suffixAt = args.end(2) - INTERMEDIATE.length;
+  #ofMove(args: Args): boolean {
     return (
       !this.old.popsLackAuto &&
-      suffixAt > args.start(2) &&
-      compareBytes(bytes, suffixAt, args.end(2), INTERMEDIATE, 0, INTERMEDIATE.length) === 0 &&
-      compareBytes(bytes, args.start(1), args.end(1), bytes, args.start(2), suffixAt) === 0 &&
+      isWithSuffix(args, 2, 1, INTERMEDIATE) &&
       (matchesAt(this.#patterns, args, 1) || (this.#isAuto && matchesAt(OF_ANY_POP, args, 1)))
     );
   }

@@ -6,7 +6,7 @@ import type { ElementPacker, PutBackCommand } from './elements.ts';
 import type { KeptPop } from './saved.ts';
 
 export const isKept = ({ args, command, keptPops, mayWait }: CommandContext, key: Handle): boolean =>
-  mayWait && keptPops?.wants(args, key, command?.onlyMoves === true) === true;
+  mayWait && keptPops?.wants(args, key, command) === true;
 
 /** Returns whether the running command's pop of this key is kept as a wake (kept-pops.ts). */
 export const makesWake = (context: CommandContext, key: Handle): boolean =>

@@ -21,6 +21,7 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { ByteSpan, Handle } from '../../store/keyspace/types.ts';
 import { keySlot } from '../cluster/slots.ts';
 import type { MachinePart, PartSource, SavedParts } from '../machine-part.ts';
+import type { CommandDeclaration } from '../declaration.ts';
 import { Coverage } from './coverage.ts';
 import { ElementPacker, type PutBackCommand } from './elements.ts';
 import { elementsOf, type Hold, type KeptPop, type PopId, idTextOf, isWake, loadPops, savePops } from './saved.ts';
@@ -125,11 +126,10 @@ export class KeptPops implements Iterable<KeptPop>, KeyChanges, MachinePart {
   }
 
   /** Returns whether the running command's pop of this key will be kept. */
-  wants(args: Args, key: Handle, isMove: boolean): boolean {
+  wants(args: Args, key: Handle, command: CommandDeclaration | undefined): boolean {
     if (this.popper === undefined) return false;
-    if (isMove) return this.coverage.ofMove(args);
     const { bytes, start, end } = this.#keyspace!.keySpan(key);
-    return this.coverage.ofPop(args, bytes, start, end);
+    return this.coverage.ofPop(command, args, bytes, start, end);
   }
 
   /** Returns whether the running script may be kept as a pop. Its keys are the arguments [first, end). */

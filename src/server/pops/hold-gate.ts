@@ -33,8 +33,7 @@ export class HoldGate implements CommandCheck {
       if (isHeld || i >= args.count || !keptPops.holds(args.bytes, args.start(i), args.end(i))) return;
       const { coverage } = keptPops;
       if (spec.group === 'scripting') isHeld = coverage.mayBeOfScript(args, i);
-      else if (spec.onlyMoves === true) isHeld = coverage.ofMove(args);
-      else isHeld = coverage.ofPop(args, args.bytes, args.start(i), args.end(i));
+      else isHeld = coverage.ofPop(spec, args, args.bytes, args.start(i), args.end(i));
     });
     if (isHeld) this.#stalled.add(session);
     return isHeld;
