@@ -1,6 +1,5 @@
 // Runs `holdfast chaos`: a run with faults on a cluster (src/cli/chaos), and its verdict.
 import { randomInt } from 'node:crypto';
-import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { greatest } from '../base/extremes.ts';
@@ -8,6 +7,7 @@ import { ChaosShards } from '../features/shards/cli/chaos.ts';
 import { LOCAL_SHARDS_MAX, shardName, shardPlan } from '../features/shards/cli/local.ts';
 import { ChaosPair } from '../features/standby/cli/chaos.ts';
 import { VERSION } from '../node/version.ts';
+import { createDirectory, writeFile } from '../platform/create.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { removeWhole } from '../platform/remove-whole.ts';
 import { bar, ProgressLine } from '../platform/terminal.ts';
@@ -72,7 +72,7 @@ function listOf<Name extends string>(
 function makeFolder(dir: string, seed: number): string {
   const folder = path.resolve(dir, `${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}-seed-${seed}`);
   try {
-    fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+    createDirectory(folder, { recursive: true });
     return folder;
   } catch (thrown) {
     throw new OperationalError('DATA_DIR', `${folder} cannot be created: ${errorText(thrown)}`, { cause: thrown });
@@ -355,6 +355,6 @@ async function writeReport(history: string): Promise<string[]> {
     database.abandon();
     throw thrown;
   }
-  fs.writeFileSync(page, reportPage(summarizer.finish()), { mode: 0o600 });
+  writeFile(page, reportPage(summarizer.finish()));
   return [page, file];
 }

@@ -15,6 +15,7 @@ import { isKeyError, type LogKeys } from '../log/disk/log-keys.ts';
 import { openSegment, segmentPlaces } from '../log/disk/wal-segment.ts';
 import { filesBelow, unlessGone } from '../platform/changing-files.ts';
 import { groupLimits } from '../platform/control-group.ts';
+import { createFileAside, creationMode } from '../platform/create.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { openFilesMax } from '../platform/open-files.ts';
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
@@ -258,7 +259,7 @@ function holderOf(dir: string): number | undefined {
 export const HUNG_SECONDS = 10;
 const SYNC_ONCE = `
   const name = path.join(process.argv[1], '.doctor-' + process.pid);
-  const fd = fs.openSync(name, 'wx', 0o600);
+  const fd = fs.openSync(name, 'wx', ${creationMode('file')});
   fs.unlinkSync(name);
   fs.writeSync(fd, 'x');
   fs.fsyncSync(fd);`;
@@ -282,7 +283,7 @@ export async function syncTimes(place: string): Promise<SyncTimes> {
   const name = path.join(place, `.doctor-${process.pid}`);
   let file: fs.promises.FileHandle | undefined;
   try {
-    file = await fs.promises.open(name, 'wx+', 0o600);
+    file = await createFileAside(name, 'wx+');
     await fs.promises.unlink(name);
     await file.write(Buffer.alloc(SYNCS * SYNC_BYTES));
     await file.sync();

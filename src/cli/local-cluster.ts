@@ -7,6 +7,7 @@ import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { filesWithoutEnvironment } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
+import { writeFile } from '../platform/create.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 
 export const LOCAL_DIR_DEFAULT = './data';
@@ -30,7 +31,7 @@ export function recordLocalCluster(dir: string, pid: number, nodes: LocalRecord[
   const file = path.join(dir, RECORD_FILE);
   const record: LocalRecord = { pid, nodes: nodes.map(({ name, args }) => ({ name, args })) };
   // The arguments may include passwords. Syncing keeps a crash of the machine from leaving an empty file.
-  fs.writeFileSync(`${file}.tmp`, `${JSON.stringify(record)}\n`, { mode: 0o600, flush: true });
+  writeFile(`${file}.tmp`, `${JSON.stringify(record)}\n`, { access: 'owner', flush: true });
   fs.renameSync(`${file}.tmp`, file);
   return () => fs.rmSync(file, { force: true });
 }

@@ -1,6 +1,5 @@
 // Runs `holdfast local` (npm start): N nodes as child processes, for trying out, development and tests. Their data stay
 // for the next start.
-import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../base/errors.ts';
 import {
@@ -11,6 +10,7 @@ import {
   untilShardsMeet,
 } from '../features/shards/cli/local.ts';
 import { UNARCHIVED_EXIT_CODE } from '../node/snapshotter/unarchived.ts';
+import { createDirectory } from '../platform/create.ts';
 import { writeToStderr, writeToStdout } from '../platform/log-output.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { busyPorts, freePorts, HTTP_PORT_OFFSET, PEER_PORT_OFFSET, takenOf } from './embedded/free-ports.ts';
@@ -223,7 +223,7 @@ function tlsHint(cli: string, { ca, clientCert, clientKey }: LocalTls, port: num
 
 function makeDirectory(dir: string): void {
   try {
-    fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
+    createDirectory(dir, { recursive: true });
   } catch (thrown) {
     throw new OperationalError('DATA_DIR', `${dir} cannot be created: ${errorText(thrown)}`, { cause: thrown });
   }

@@ -10,6 +10,7 @@ import { errorText, OperationalError } from '../base/errors.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
 import { ownershipOf } from '../features/shards/machine/part.ts';
 import { clusterRoleOf } from '../features/standby/machine/part.ts';
+import { copyOwnFile, createDirectory } from '../platform/create.ts';
 import { replaceSynced, syncPath, writeSynced } from '../platform/fsync.ts';
 import { type ProgressLine, sizeText } from '../platform/terminal.ts';
 import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
@@ -90,15 +91,15 @@ export class RestoredDirectories {
   }
 
   #create(): void {
-    fs.mkdirSync(this.#root, { recursive: true, mode: 0o700 });
+    createDirectory(this.#root, { recursive: true });
     for (const [i, { name = `n${i + 1}` }] of this.#meta.members.entries()) {
       const dir = path.join(this.#root, name);
       // Fails if another restore has made it meanwhile.
-      fs.mkdirSync(dir, { mode: 0o700 });
+      createDirectory(dir);
       this.#dirs.push(dir);
     }
     for (const dir of this.#dirs) {
-      fs.mkdirSync(path.join(dir, RestoreFile.folder), { mode: 0o700 });
+      createDirectory(path.join(dir, RestoreFile.folder));
       syncPath(dir);
     }
     syncPath(this.#root);
@@ -116,7 +117,7 @@ export class RestoredDirectories {
     writeSynced(path.join(first, RestoreFile.sidecar), 'wx', [writer.sidecar()]);
     for (const dir of others) {
       for (const file of [RestoreFile.rdb, RestoreFile.sidecar]) {
-        fs.copyFileSync(path.join(first, file), path.join(dir, file), fs.constants.COPYFILE_FICLONE);
+        copyOwnFile(path.join(first, file), path.join(dir, file));
         syncPath(path.join(dir, file));
       }
     }

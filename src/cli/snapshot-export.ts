@@ -7,6 +7,7 @@ import { DATABASES_MAX, MiB } from '../base/limits.ts';
 import { isAmbiguousStream } from '../commands/stream/ambiguous-streams.ts';
 import { DEFINITION } from '../features/all.ts';
 import { chooseStore } from '../node/store-options.ts';
+import { createFileAside } from '../platform/create.ts';
 import { takeOption } from '../platform/options.ts';
 import { bar, print, ProgressLine, sizeText, timeText } from '../platform/terminal.ts';
 import { partOf } from '../snapshots/archive/stored-snapshot.ts';
@@ -78,7 +79,7 @@ async function writeNewFile<Result>(
   file: string,
   fill: (write: (chunk: Uint8Array) => void) => Promise<Result>,
 ): Promise<Result> {
-  await using handle = await fs.promises.open(file, 'wx', 0o600);
+  await using handle = await createFileAside(file, 'wx');
   const result = await fill((chunk) => fs.writeFileSync(handle.fd, chunk));
   await handle.sync();
   return result;

@@ -15,6 +15,7 @@ import type { OpenSpill } from '../base/interfaces/spill-file.ts';
 import { KiB } from '../base/limits.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import type { DataFiles } from '../log/disk/data-files.ts';
+import { createDirectoryAside } from '../platform/create.ts';
 import { FreeSpace } from '../platform/free-space.ts';
 import { replaceSynced } from '../platform/fsync.ts';
 import type { DivergenceNote, DivergenceStore } from '../server/agreement/divergence-note.ts';
@@ -94,7 +95,7 @@ export class DivergenceFiles implements DivergenceStore {
     try {
       writer = new SnapshotWriter(machine, machine.timeMs, { spill, chunkBytes: CHUNK_BYTES });
       await remove(folder);
-      await fs.promises.mkdir(growing, { mode: 0o700 });
+      await createDirectoryAside(growing);
       await this.#writeFile(path.join(growing, 'data.rdb'), writer.chunks(), signal);
       await this.#writeFile(path.join(growing, 'state'), writer.sidecarChunks(CHUNK_BYTES), signal);
       await fs.promises.rename(growing, folder);

@@ -3,12 +3,12 @@
 //
 // What must hold: once it runs, this thread touches no disk, and waits without a limit neither for another thread nor
 // for libuv's pool. So all its code is loaded at the start, and the log file is opened then.
-import * as fs from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { isMemberAnswer } from '../base/inquiry.ts';
 import { ASK_MS, HangExit, type HangingPart, type Sign } from '../log/consensus/hang-exit.ts';
 import { inquire } from '../log/peers/inquiries.ts';
+import { createFile } from '../platform/create.ts';
 import { closeSocketsAndKillSelf } from '../platform/kill-self.ts';
 import { flushLog, LogOutput } from '../platform/log-output.ts';
 import { PinoLogger } from '../platform/logger.ts';
@@ -22,7 +22,7 @@ const STDOUT = 1;
 
 const data = workerData as HangWatchData;
 const parent = must(parentPort, 'this thread must run as a worker');
-const logFd = data.logger.logfile === '' ? STDOUT : fs.openSync(data.logger.logfile, 'a');
+const logFd = data.logger.logfile === '' ? STDOUT : createFile(data.logger.logfile, 'a');
 let briefing: Briefing | undefined;
 
 function ask(permit: () => void): void {

@@ -14,6 +14,7 @@ import { digestText, type Machine } from '../engine/machine/machine.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { readIdentity } from '../log/disk/identity-file.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
+import { createDirectory } from '../platform/create.ts';
 import { syncPath, writeSynced } from '../platform/fsync.ts';
 import { flushLog } from '../platform/log-output.ts';
 import { type LoggerOptions, PinoLogger } from '../platform/logger.ts';
@@ -105,7 +106,7 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
   const protection = order.protection ?? (await laterProtection(machine, { ...history, clusterId, openPlain }, logger));
   beginNewCluster(machine, undefined, protection);
   fs.rmSync(folder, { recursive: true, force: true });
-  fs.mkdirSync(folder, { mode: 0o700 });
+  createDirectory(folder);
   const writer = new SnapshotWriter(machine, Date.now());
   writeSynced(path.join(folder, path.basename(RestoreFile.rdb)), 'wx', writer.chunks());
   writeSynced(path.join(folder, path.basename(RestoreFile.sidecar)), 'wx', [writer.sidecar()]);

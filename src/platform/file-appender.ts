@@ -2,6 +2,7 @@
 // a call of its own could not do. A process that exits waits for these lines as for those of its log (log-output.ts).
 import { MessageChannel, receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
 import { errorText } from '../base/errors.ts';
+import { creationMode } from './create.ts';
 import { startSmallThread, Total } from './line-writer.ts';
 import { logThreadData } from './log-output.ts';
 
@@ -34,7 +35,6 @@ port.on('message', ([path, line]) => {
 `;
 
 export class FileAppender {
-  readonly #mode: number;
   readonly #totals = logThreadData().logTotals;
   /** Number of appends that the thread has ended. */
   readonly #ended = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
@@ -44,9 +44,8 @@ export class FileAppender {
   /** Characters of the lines that are not written yet. */
   waitingLength = 0;
 
-  /** Starts the thread at once, since descriptors may have run out by the first line. `mode` is for new files. */
-  constructor(mode: number) {
-    this.#mode = mode;
+  /** Starts the thread at once, since descriptors may have run out by the first line. */
+  constructor() {
     this.#tryToStart();
   }
 
@@ -88,7 +87,7 @@ export class FileAppender {
 
   #start(): MessagePort {
     const { port1: port, port2: far } = new MessageChannel();
-    const data = { port: far, mode: this.#mode, ended: this.#ended, totals: this.#totals };
+    const data = { port: far, mode: creationMode('file'), ended: this.#ended, totals: this.#totals };
     startSmallThread(PROGRAM, data, [far]).on('error', (error: Error) => this.#loseThread(error));
     port.on('message', (error: string | undefined) => this.#end(error));
     port.unref();

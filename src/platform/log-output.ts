@@ -8,6 +8,7 @@
 // - A process that exits waits for the queues of all its threads, but only for FLUSH_MS.
 import * as fs from 'node:fs';
 import { isMainThread, workerData, type Worker } from 'node:worker_threads';
+import { createFile } from './create.ts';
 import { newCounters, Queue, startWriter, Total } from './line-writer.ts';
 
 /** Limit of one queue. Errors may fill it to twice that, so that the reason for an exit still finds room. */
@@ -50,7 +51,7 @@ export function flushLog(): void {
 export function logOutputOf(logfile: string): LogOutput {
   let output = outputs.get(logfile);
   if (output === undefined) {
-    output = new LogOutput(logfile === '' ? STDOUT : fs.openSync(logfile, 'a'));
+    output = new LogOutput(logfile === '' ? STDOUT : createFile(logfile, 'a'));
     outputs.set(logfile, output);
   }
   return output;

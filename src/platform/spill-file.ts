@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import type { Reserve } from '../base/disk-reserve.ts';
 import type { SpillFile } from '../base/interfaces/spill-file.ts';
 import { MiB } from '../base/limits.ts';
+import { createFile } from './create.ts';
 import { freeGradually } from './free-gradually.ts';
 import { FreeSpace } from './free-space.ts';
 import { pulse } from './pulse.ts';
@@ -40,7 +41,7 @@ export class DiskSpill implements SpillFile {
     this.#space = new FreeSpace(options.dir, options.leave);
     this.#key = options.isEncrypted ? randomBytes(32) : undefined;
     const file = path.join(options.dir, NAME);
-    this.#fd = fs.openSync(file, 'w+', 0o600);
+    this.#fd = createFile(file, 'w+');
     fs.unlinkSync(file);
   }
 

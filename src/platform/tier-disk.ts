@@ -11,6 +11,7 @@ import { freeBytesOf, LEFT_BY_WRITES, reserveOn } from '../base/disk-reserve.ts'
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { TierDisk, TierFile, TierReserve } from '../base/interfaces/tier-disk.ts';
 import { KiB, MiB } from '../base/limits.ts';
+import { createDirectory, createFile } from './create.ts';
 import { freeGradually } from './free-gradually.ts';
 import { beginCall, pulse } from './pulse.ts';
 
@@ -77,7 +78,7 @@ export class LocalTierDisk implements TierDisk {
   constructor(options: TierDiskOptions) {
     this.#options = options;
     try {
-      fs.mkdirSync(options.dir, { recursive: true, mode: 0o700 });
+      createDirectory(options.dir, { recursive: true });
       this.isDirect = takesDirect(options.dir);
     } catch (thrown) {
       throw new OperationalError('CONFIG', `tier-dir: ${options.dir} cannot be written: ${errorText(thrown)}`, {
@@ -112,7 +113,7 @@ export class LocalTierDisk implements TierDisk {
 function openUnnamed(dir: string, flags: number): number {
   const file = path.join(dir, `tier-${randomBytes(8).toString('hex')}`);
   try {
-    return fs.openSync(file, O_RDWR | O_CREAT | O_EXCL | flags, 0o600);
+    return createFile(file, O_RDWR | O_CREAT | O_EXCL | flags);
   } finally {
     // A file system that refuses O_DIRECT may have created the file all the same.
     fs.rmSync(file, { force: true });

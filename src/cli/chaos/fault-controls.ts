@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { KiB } from '../../base/limits.ts';
+import { createDirectory, creationMode, writeFile } from '../../platform/create.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
 import { SICK_DISK_VARIABLE, type SickDiskSetup, type Stall, withPreload } from './stall.ts';
 
@@ -53,9 +54,9 @@ export class FaultControls {
       gate: path.join(this.#folder, 'gate'),
       dirs: { volume: realPath(nodeDir), tier: tier && realPath(tier), store: store && realPath(store) },
     };
-    fs.mkdirSync(this.#folder, { mode: 0o700 });
-    fs.writeFileSync(this.#setup.control, '');
-    execFileSync('mkfifo', [this.#setup.gate, this.outputPath]);
+    createDirectory(this.#folder);
+    writeFile(this.#setup.control, '');
+    execFileSync('mkfifo', ['-m', creationMode('file', 'owner').toString(8), this.#setup.gate, this.outputPath]);
     this.#output = fs.openSync(this.outputPath, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
     this.#timer = setInterval(() => this.#copyOutput(), READ_EVERY_MS);
   }
@@ -67,7 +68,7 @@ export class FaultControls {
 
   stall(stall: Stall): void {
     if (stall.ms === 'hangs') this.#gate ??= fs.openSync(this.#setup.gate, 'r+');
-    fs.writeFileSync(this.#setup.control, JSON.stringify(stall));
+    writeFile(this.#setup.control, JSON.stringify(stall));
   }
 
   /** Stops reading the output, and fills its pipe, as hours of lines would. */
@@ -104,7 +105,7 @@ export class FaultControls {
       const length = unlessBlocked(() => fs.readSync(this.#output, this.#buffer));
       if (length === 0) return;
       const text = this.#buffer.toString('latin1', 0, length).replaceAll(FILLER, '');
-      fs.appendFileSync(this.#logFile, text, { encoding: 'latin1', mode: 0o600 });
+      writeFile(this.#logFile, text, { encoding: 'latin1', flag: 'a' });
     }
   }
 }

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import { createInterface } from 'node:readline';
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { creationMode } from '../../platform/create.ts';
 import type { Answer } from './models.ts';
 
 /** Times are milliseconds since the start; null: never. */
@@ -105,7 +106,7 @@ export class HistoryFile {
   constructor(path: string, startedMs: number) {
     this.path = path;
     this.#startedMs = startedMs;
-    this.#stream = fs.createWriteStream(path, { flags: 'wx', mode: 0o600 });
+    this.#stream = fs.createWriteStream(path, { flags: 'wx', mode: creationMode('file') });
     this.#stream.on('error', (error) => (this.#error = error));
   }
 

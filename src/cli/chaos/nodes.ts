@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
 import { RespClient } from '../../client/resp-client.ts';
+import { createDirectory, createFile } from '../../platform/create.ts';
 import { PEER_PORT_OFFSET } from '../embedded/free-ports.ts';
 import { planNodes, startNode, type ClusterPlan, type NodePlan, type RunningNode } from '../embedded/nodes.ts';
 import type { Member } from './client.ts';
@@ -70,7 +71,7 @@ export class ChaosNodes implements Cluster {
    */
   static async start(plan: ClusterPlan, linkHost?: string, sickDirs?: SharedDirs): Promise<ChaosNodes> {
     const { dir, nodes: count, port, directives } = plan;
-    fs.mkdirSync(dir, { recursive: true, mode: 0o700 });
+    createDirectory(dir, { recursive: true });
     const [host, isLinked] = [linkHost ?? HOST, linkHost !== undefined];
     const network = new Network(host);
     const addresses: string[] = [];
@@ -112,7 +113,7 @@ export class ChaosNodes implements Cluster {
     const plan = must(this.#plans[node]);
     const controls = this.controls[node];
     const inherited = this.#suspensions.prepared(process.env);
-    const log = fs.openSync(controls?.outputPath ?? this.#logFileOf(node), 'a', 0o600);
+    const log = createFile(controls?.outputPath ?? this.#logFileOf(node), 'a');
     try {
       this.#running[node] = startNode({ ...plan, args: [...plan.args, ...directives] }, log, {
         ...(controls?.prepared(inherited) ?? inherited),

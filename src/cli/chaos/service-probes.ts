@@ -3,6 +3,7 @@
 import fs from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorOf, RespClient } from '../../client/resp-client.ts';
+import { createFileAside } from '../../platform/create.ts';
 import type { Member } from './client.ts';
 import type { Interval, Writes } from './service-check.ts';
 
@@ -62,7 +63,7 @@ export class ServiceProbes {
   }
 
   async #keepSyncing(file: string): Promise<void> {
-    const handle = await fs.open(file, 'w', 0o600);
+    const handle = await createFileAside(file, 'w');
     try {
       while (!this.#isOver) {
         await handle.write('.', 0);

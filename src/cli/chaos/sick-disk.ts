@@ -88,7 +88,7 @@ function intercept(owner: object, name: string, suffix: '' | 'Sync'): void {
   });
 }
 
-const handle = await fs.promises.open(setup.control);
+const handle = await fs.promises.open(setup.control, 'r');
 await handle.close();
 for (const name of CALLS) {
   intercept(fs, name, 'Sync');

@@ -3,10 +3,10 @@
 //
 // A folder has a file for each process that was suspended, named by its id, with the sum of those times in milliseconds.
 import type { ChildProcess } from 'node:child_process';
-import fs from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MAIN } from '../../node/parent.ts';
+import { createDirectory, writeFile } from '../../platform/create.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
 import { CLOCKS_VARIABLE, withPreload } from './stall.ts';
 
@@ -29,14 +29,14 @@ export class Suspensions {
   /** Keeps the node suspended until `meanwhile` has ended, which must take a tenth of a second or more. */
   async suspend(node: ChildProcess, meanwhile: () => Promise<unknown>): Promise<void> {
     const file = path.join(this.#folder, String(node.pid));
-    fs.mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    createDirectory(this.#folder, { recursive: true });
     const fromMs = performance.now();
     node.kill('SIGSTOP');
     try {
       await meanwhile();
       const sumMs = (this.#suspendedMs.get(file) ?? 0) + performance.now() - fromMs;
       this.#suspendedMs.set(file, sumMs);
-      fs.writeFileSync(file, String(sumMs));
+      writeFile(file, String(sumMs));
     } finally {
       node.kill('SIGCONT');
     }

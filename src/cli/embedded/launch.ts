@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
+import { createDirectory, createFile, createTemporaryDirectory, writeFile } from '../../platform/create.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
 import { quoteArg } from '../../server/config/config-file.ts';
 import type { DirectiveName } from '../../server/config/directives.ts';
@@ -66,11 +67,13 @@ export async function launch(options: LaunchOptions) {
     throw wrong(`nodes must be a whole number from 1 to ${NODES_MAX}, not ${String(nodes)}`);
   const text = fileText(options.directives ?? {});
   const isTemporary = options.directory === undefined;
-  const directory = isTemporary ? fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-')) : path.resolve(options.directory);
+  const directory = isTemporary
+    ? createTemporaryDirectory(path.join(os.tmpdir(), 'holdfast-'))
+    : path.resolve(options.directory);
   try {
-    fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+    createDirectory(directory, { recursive: true });
     const file = path.join(directory, 'holdfast.conf');
-    fs.writeFileSync(file, text, { mode: 0o600 });
+    writeFile(file, text, { access: 'owner' });
     const layout = { directory, nodes, file, isTemporary };
     const warning = environmentWarning(process.env);
     if (warning !== undefined) process.emitWarning(`startCluster: ${warning}; give them in the option directives`);
@@ -130,7 +133,7 @@ async function startAll(layout: Layout): Promise<RunningNode[]> {
   for (let tries = 1; ; tries++) {
     const plans = planEmbedded(layout, await freePorts(nodes));
     const running = plans.map((plan) => {
-      const log = fs.openSync(logOf(directory, plan.name), 'w', 0o600);
+      const log = createFile(logOf(directory, plan.name), 'w');
       try {
         return startNode(plan, log, environment(), isTemporary ? directory : undefined);
       } finally {

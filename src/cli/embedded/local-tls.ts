@@ -6,6 +6,7 @@ import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:cryp
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { createDirectory, writeFile } from '../../platform/create.ts';
 import { certificate } from './certificate.ts';
 import type { Overrides } from './overrides.ts';
 
@@ -46,9 +47,9 @@ export function localTlsIn(dir: string): LocalTls {
 export function makeLocalTls(dir: string, nowMs: number): void {
   const file = (name: string): string => path.join(dir, 'tls', name);
   const write = (name: string, text: string): void =>
-    fs.writeFileSync(file(name), text, { mode: name.endsWith('.key') ? 0o600 : 0o644 });
+    writeFile(file(name), text, { access: name.endsWith('.key') ? 'owner' : 'group' });
   try {
-    fs.mkdirSync(path.join(dir, 'tls'), { recursive: true, mode: 0o700 });
+    createDirectory(path.join(dir, 'tls'), { recursive: true });
     // Valid from yesterday, for clocks that are behind.
     const fromMs = nowMs - DAY_MS;
     const isKnown = fs.existsSync(file('ca.pem')) && fs.existsSync(file('ca.key'));

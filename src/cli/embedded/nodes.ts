@@ -12,6 +12,7 @@ import { newDirectoryOf } from '../../node/new-directory.ts';
 import { MAIN, PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
 import { UNARCHIVED_EXIT_CODE } from '../../node/snapshotter/unarchived.ts';
 import { demandMeantNodeStore } from '../../node/store-spelling.ts';
+import { writeFile } from '../../platform/create.ts';
 import { readGiven } from '../../server/config/config-file.ts';
 import { withoutDirectives } from '../../server/config/environment.ts';
 import { RestoreFile } from '../../snapshots/format/restore-files.ts';
@@ -214,10 +215,10 @@ export interface RunningNode {
 function makeSecret(file: string): void {
   if (fs.existsSync(file)) return;
   try {
-    fs.writeFileSync(
+    writeFile(
       file,
       `# Shared secret of the nodes in this directory. A node that joins them needs the same line.\ncluster-secret ${randomBytes(32).toString('hex')}\n`,
-      { mode: 0o600 },
+      { access: 'owner' },
     );
   } catch (thrown) {
     throw new OperationalError('DATA_DIR', `${file} cannot be written: ${errorText(thrown)}`, { cause: thrown });

@@ -56,6 +56,7 @@ import type {
   EndedRecord,
   EnginePulse,
 } from '../../base/interfaces/apply-marks.ts';
+import { createFile } from '../../platform/create.ts';
 import { syncPath } from '../../platform/fsync.ts';
 import { type Computer, hash48, MEMO_BYTES, type MemoSlot, memoWriter, openComputer } from './computer.ts';
 
@@ -439,7 +440,7 @@ export function openApplyMarks(
   const path = join(dir, FILE);
   const isThere = fs.existsSync(path);
   const before = isThere ? fs.readFileSync(path) : new Uint8Array(0);
-  const fd = fs.openSync(path, isThere ? 'r+' : 'w+', 0o600);
+  const fd = createFile(path, isThere ? 'r+' : 'w+');
   fs.ftruncateSync(fd, 8 * WORDS);
   const { computer, slot } = openComputer(fd, incarnation, sharedMemory);
   const marks = new ApplyMarks(storeOf(fd), before, computer, lastIndex);

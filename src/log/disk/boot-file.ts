@@ -5,6 +5,7 @@
 // incarnation guards against a file that an older build has left behind when it emptied the directory.
 import * as fs from 'node:fs';
 import { join } from 'node:path';
+import { writeFile } from '../../platform/create.ts';
 
 export const BOOT_FILE = 'boot';
 
@@ -12,6 +13,6 @@ export const BOOT_FILE = 'boot';
 export function exchangeBoot(dir: string, incarnation: string, boot: number): number | undefined {
   const file = join(dir, BOOT_FILE);
   const found = fs.existsSync(file) ? /^(\S+) (\d+)\n$/.exec(fs.readFileSync(file, 'latin1')) : null;
-  fs.writeFileSync(file, `${incarnation} ${boot}\n`, { mode: 0o600 });
+  writeFile(file, `${incarnation} ${boot}\n`);
   return found?.[1] === incarnation ? Number(found[2]) : undefined;
 }

@@ -19,6 +19,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { basename } from 'node:path';
+import { createFile } from '../../platform/create.ts';
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 const SHARED_MEMORY = '/dev/shm';
@@ -86,7 +87,7 @@ function openSlot(folder: string, key: number): MemoSlot | undefined {
   let fd: number | undefined;
   try {
     if (fs.statfsSync(folder).type !== TMPFS_MAGIC) return undefined;
-    fd = fs.openSync(`${folder}/holdfast-${uid}`, O_RDWR | O_CREAT | O_NOFOLLOW, 0o600);
+    fd = createFile(`${folder}/holdfast-${uid}`, O_RDWR | O_CREAT | O_NOFOLLOW, 'owner');
     const stat = fs.fstatSync(fd);
     if (stat.isFile() && stat.uid === uid && stat.nlink === 1 && (stat.mode & 0o022) === 0) {
       const at = (key % SLOTS) * SLOT_BYTES;

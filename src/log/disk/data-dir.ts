@@ -21,6 +21,7 @@ import { dirname, join, resolve } from 'node:path';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { incarnationFrom, isWitness } from '../../base/incarnation.ts';
 import type { LogBase } from '../../base/log-base.ts';
+import { createDirectory } from '../../platform/create.ts';
 import { syncPath } from '../../platform/fsync.ts';
 import { lockDirectory } from './directory-lock.ts';
 import {
@@ -67,7 +68,7 @@ const nextIncarnation = ({ incarnation }: DataDirIdentity): string => makeIncarn
 
 /** Creates `path` and its parents, and makes their directory entries durable. */
 export function makeDirectory(path: string): void {
-  const made = fs.mkdirSync(path, { recursive: true, mode: 0o700 });
+  const made = createDirectory(path, { recursive: true });
   if (made === undefined) return;
   for (let at = resolve(path); ; at = dirname(at)) {
     syncPath(dirname(at));

@@ -12,6 +12,7 @@ import fs from 'node:fs';
 import { must } from '../../base/assert.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { KiB } from '../../base/limits.ts';
+import { createFileAside } from '../../platform/create.ts';
 import { SlicedFile } from '../../platform/fsync.ts';
 import { encoded, type EntryForm, KEY_PART_BYTES, keyIdIn, plainForm } from './entry-form.ts';
 import { isKeyError, type LogKeys } from './log-keys.ts';
@@ -73,7 +74,7 @@ export class DataFiles {
    * starts over.
    */
   async grow(path: string, contentBytes: number): Promise<GrowingFile> {
-    const handle = await fs.promises.open(path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o600);
+    const handle = await createFileAside(path, fs.constants.O_RDWR | fs.constants.O_CREAT);
     try {
       const { size } = await handle.stat();
       const found =

@@ -11,6 +11,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
+import { writeFile } from '../../platform/create.ts';
 import { refuse } from './identity-file.ts';
 
 /** Flag of open(2), the same on all these systems; missing in Node's constants. */
@@ -60,7 +61,7 @@ export function lockDirectory(dir: string, platform: string = process.platform):
 
 function writePid(path: string): void {
   try {
-    fs.writeFileSync(path, `${process.pid}\n`);
+    writeFile(path, `${process.pid}\n`);
   } catch (thrown) {
     // On a read-only file system the lock is enough; messages then can't name its owner.
     if ((thrown as NodeJS.ErrnoException).code !== 'EROFS') throw thrown;

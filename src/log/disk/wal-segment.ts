@@ -21,6 +21,7 @@ import { assert } from '../../base/assert.ts';
 import { crc32 } from '../../base/crc32.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
+import { createDirectory, createFile, createFileAside } from '../../platform/create.ts';
 import { SLICE_BYTES, syncPath } from '../../platform/fsync.ts';
 import { writeAll } from '../../platform/write-all.ts';
 import { type EntryForm, plainForm, KEY_PART_BYTES } from './entry-form.ts';
@@ -107,7 +108,7 @@ export function createSegment(
   const salt = randomFillSync(new Uint8Array(SALT_BYTES));
   const path = segmentPath(dir, place);
   const temporary = `${path}.new`;
-  const fd = fs.openSync(temporary, 'w+', 0o600);
+  const fd = createFile(temporary, 'w+');
   try {
     writeAll(fd, headerOf(place, salt, bytes, identity, form), 0);
     const zeros = Buffer.alloc(Math.min(SLICE_BYTES, bytes - SEGMENT_HEADER_BYTES));
@@ -173,7 +174,7 @@ export class SpareFile {
   static async create(path: string, bytes: number, beside: string): Promise<SpareFile> {
     const direct = bytes % DIRECT_BLOCK_BYTES === 0 ? alignedFor(beside, SLICE_BYTES) : undefined;
     const flags = O_WRONLY | O_CREAT | O_TRUNC | (direct === undefined ? 0 : O_DIRECT);
-    return new SpareFile(path, bytes, await fs.promises.open(`${path}.new`, flags, 0o600), direct);
+    return new SpareFile(path, bytes, await createFileAside(`${path}.new`, flags), direct);
   }
 
   private constructor(path: string, bytes: number, handle: fs.promises.FileHandle, direct: Uint8Array | undefined) {
@@ -363,7 +364,7 @@ export function createLogDirectory(
   const temporary = `${dir}.new`;
   try {
     fs.rmSync(temporary, { recursive: true, force: true });
-    fs.mkdirSync(temporary, { mode: 0o700 });
+    createDirectory(temporary);
     const first = createSegment(temporary, 1, identity, plainForm, segmentBytes);
     try {
       write(first);

@@ -6,15 +6,14 @@
 // - A line consists of printable characters, whatever clients have sent.
 // - The file is opened for each line: if it was moved or deleted, the next line creates a new one.
 // - If it can't be written, the node continues, and its own log says so, and how many lines are missing.
-import { closeSync, openSync, statSync } from 'node:fs';
+import { closeSync, statSync } from 'node:fs';
 import { errorText } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MiB } from '../../base/limits.ts';
+import { createFile } from '../../platform/create.ts';
 import { FileAppender } from '../../platform/file-appender.ts';
 
-/** Mode for operators, and for log collectors in the file's group. */
-const MODE = 0o640;
 /** Longest wait for a line. It is shorter than the time after which a leader with a stuck engine hands over. */
 const WAIT_MS = 1000;
 const WAITING_LENGTH_MAX = 8 * MiB;
@@ -24,7 +23,7 @@ export function auditFileError(file: string): string | undefined {
   try {
     // Opening a pipe would block until somebody reads it.
     if (statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) return `${file} is a pipe`;
-    closeSync(openSync(file, 'a', MODE));
+    closeSync(createFile(file, 'a'));
     return undefined;
   } catch (thrown) {
     return `${file} cannot be written: ${errorText(thrown)}`;
@@ -55,7 +54,7 @@ export class AuditFile {
 
   set path(path: string) {
     this.#path = path;
-    if (path !== '') this.#appender ??= new FileAppender(MODE);
+    if (path !== '') this.#appender ??= new FileAppender();
   }
 
   write(event: object, logger: Logger): void {

@@ -2,11 +2,12 @@
 // public API requires a process; this uses its internal handles, unchanged since version 12.
 //
 // What must hold: a sent handle is open in both threads until the sender closes its own.
-import { mkdtempSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { OperationalError } from '../../base/errors.ts';
+import { createTemporaryDirectory } from '../../platform/create.ts';
 
 export interface SocketHandle {
   close(): void;
@@ -61,7 +62,7 @@ export class HandleSender {
     const server = createServer();
     let folder: string | undefined;
     try {
-      const made = mkdtempSync(path.join(tmpdir(), 'holdfast-io-'));
+      const made = createTemporaryDirectory(path.join(tmpdir(), 'holdfast-io-'));
       folder = made;
       return await new Promise((resolve, reject) => {
         server.once('error', reject);

@@ -10,6 +10,7 @@ import { errorText } from '../../base/errors.ts';
 import type { SnapshotReference } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { decodeNewest, encodeNewest } from '../../engine/snapshot-reference.ts';
+import { writeFile } from '../../platform/create.ts';
 
 export interface AppliedSnapshotsOptions {
   readonly dir: string;
@@ -71,7 +72,7 @@ export class AppliedSnapshots {
   #write(): void {
     const lines = this.list().map((snapshot) => Buffer.from(encodeNewest(snapshot)).toString());
     try {
-      fs.writeFileSync(`${this.#file}.tmp`, [this.#options.incarnation, ...lines, ''].join('\n'), { mode: 0o600 });
+      writeFile(`${this.#file}.tmp`, [this.#options.incarnation, ...lines, ''].join('\n'));
       fs.renameSync(`${this.#file}.tmp`, this.#file);
     } catch (thrown) {
       this.#warn(thrown);

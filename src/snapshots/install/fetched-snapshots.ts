@@ -32,6 +32,7 @@ import {
 import { MiB } from '../../base/limits.ts';
 import { decodeNewest, namedManifest, type ManifestReference } from '../../engine/snapshot-reference.ts';
 import type { DataFiles } from '../../log/disk/data-files.ts';
+import { createDirectory, writeFileAside } from '../../platform/create.ts';
 import { syncPathAside } from '../../platform/fsync.ts';
 import { assertNamed, partOf, type SnapshotSource } from '../archive/stored-snapshot.ts';
 import { decodeManifest, encodeManifest, MANIFEST_BYTES_MAX, type SnapshotManifest } from '../format/manifest.ts';
@@ -143,10 +144,10 @@ export class FetchedSnapshots {
       this.#removeUpTo(head.index, (one) => this.#metaIn(one) === undefined);
       // The manifest's checksum, and so the folder's name, is known only at the end.
       folder = this.#folderOf(head.index, '0'.repeat(16));
-      fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+      createDirectory(folder, { recursive: true });
       const manifest = await copy.write(folder, head);
       const manifestBytes = encodeManifest(manifest);
-      await fs.promises.writeFile(path.join(folder, MANIFEST), manifestBytes, { mode: 0o600 });
+      await writeFileAside(path.join(folder, MANIFEST), manifestBytes);
       const named = this.#folderOf(head.index, createHash('sha256').update(manifestBytes).digest('hex'));
       await fs.promises.rename(folder, named);
       folder = named;
@@ -192,7 +193,7 @@ export class FetchedSnapshots {
     const folder = this.#folderOf(snapshot.index, named.sha256);
     const startedMs = clock.monotonicMs();
     this.#removeUpTo(snapshot.index, (one) => one !== folder && this.#metaIn(one) === undefined);
-    fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+    createDirectory(folder, { recursive: true });
     try {
       const manifestBytes = await this.#manifest(folder, named);
       const manifest = decodeManifest(manifestBytes, named.key);
@@ -235,7 +236,7 @@ export class FetchedSnapshots {
       }
       const bytes = Buffer.concat(chunks);
       if (isRight(bytes)) {
-        await fs.promises.writeFile(file, bytes, { mode: 0o600 });
+        await writeFileAside(file, bytes);
         return bytes;
       }
       this.#distrust(named.key, attempt);
@@ -336,13 +337,7 @@ export class FetchedSnapshots {
   /** Puts the files and then restore.json durably on disk. */
   async #complete(folder: string, meta: RestoreMeta): Promise<void> {
     const file = metaFile(folder);
-    const handle = await fs.promises.open(`${file}.tmp`, 'w', 0o600);
-    try {
-      await handle.writeFile(encodeRestoreMeta(meta));
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await writeFileAside(`${file}.tmp`, encodeRestoreMeta(meta), { flush: true });
     await syncPathAside(path.join(folder, MANIFEST));
     await fs.promises.rename(`${file}.tmp`, file);
     for (const each of [folder, this.#root, this.#options.dir]) await syncPathAside(each);

@@ -8,6 +8,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { errorText } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
+import { writeFile } from '../../platform/create.ts';
 import type { VerifiedNote } from '../archive/stored-snapshot.ts';
 import { encodeManifest, type SnapshotManifest } from '../format/manifest.ts';
 
@@ -34,7 +35,7 @@ export class VerifiedSnapshot implements VerifiedNote {
 
   set(manifest: SnapshotManifest): void {
     try {
-      fs.writeFileSync(this.#file, nameOf(manifest), { mode: 0o600 });
+      writeFile(this.#file, nameOf(manifest));
     } catch (thrown) {
       this.#warn(thrown);
     }

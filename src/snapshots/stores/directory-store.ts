@@ -34,6 +34,7 @@ import type {
   PutResult,
 } from '../../base/interfaces/object-store.ts';
 import { keyToDelete, type NameKind, type OwnName, ownName, TEMPORARY_NAME } from '../../base/store-layout.ts';
+import { createDirectoryAside, createFileAside } from '../../platform/create.ts';
 import { FreeSpace } from '../../platform/free-space.ts';
 import { SlicedFile, syncPathAside } from '../../platform/fsync.ts';
 import { ContentCheck, DAMAGED_ADVICE, SOURCE_ADVICE, assertGet, assertKey } from './object-check.ts';
@@ -64,7 +65,7 @@ export type PutPhase = 'write' | 'sync' | 'rename' | 'sync-directory';
 
 /** Creates the root of a store, if that is missing. `root` is absolute. */
 export async function createRoot(root: string): Promise<void> {
-  const made = await fs.mkdir(root, { recursive: true, mode: 0o700 });
+  const made = await createDirectoryAside(root, { recursive: true });
   if (made !== undefined) await syncUpwards(root, dirname(made));
 }
 
@@ -157,7 +158,7 @@ export class DirectoryStore implements ObjectStore {
       try {
         await this.#refuseLinks(dirname(temporary));
         await this.#makeDirectories(dirname(temporary));
-        return await fs.open(temporary, 'wx', 0o600);
+        return await createFileAside(temporary, 'wx');
       } catch (thrown) {
         if (codeOf(thrown) !== 'ENOENT' || attempt === MAKE_ATTEMPTS_MAX || !(await isThere(this.#root))) throw thrown;
       }
@@ -179,12 +180,12 @@ export class DirectoryStore implements ObjectStore {
   async #makeDirectories(path: string): Promise<void> {
     if (path === this.#root) return;
     try {
-      await fs.mkdir(path, { mode: 0o700 });
+      await createDirectoryAside(path);
     } catch (thrown) {
       if (codeOf(thrown) === 'EEXIST') return;
       if (codeOf(thrown) !== 'ENOENT') throw thrown;
       await this.#makeDirectories(dirname(path));
-      await fs.mkdir(path, { mode: 0o700 }).catch((again: unknown) => {
+      await createDirectoryAside(path).catch((again: unknown) => {
         if (codeOf(again) !== 'EEXIST') throw again;
       });
     }
