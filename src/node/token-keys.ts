@@ -4,6 +4,7 @@
 // - Keys in force have passed every check. If a changed file fails one, the earlier keys stay, and the log says why,
 //   once for each change.
 // - A token without an end is refused, and so is an expired one, to the second.
+// - A token that names audiences is refused unless token-audience is one of them (RFC 7519, 4.1.3).
 import { readFileSync } from 'node:fs';
 import type { JWTPayload, JWTVerifyOptions, ProtectedHeaderParameters } from 'jose';
 import { errorText, OperationalError } from '../base/errors.ts';
@@ -18,6 +19,7 @@ import { pollRegularly, WatchedFiles } from './watched-files.ts';
 const AHEAD_SECONDS_MAX = 30;
 const NAME_BYTES_MAX = 1024;
 const EXPIRED = 'it has expired';
+const NO_AUDIENCE = 'it names an audience (aud), but this node has none: set token-audience';
 const DAMAGED = 'it is damaged';
 
 const isError = (found: readonly TokenKey[] | ConfigMistake): found is ConfigMistake => 'problem' in found;
@@ -97,6 +99,7 @@ export class TokenKeys implements TokenVerifier {
       currentDate: new Date(nowMs),
     });
     if (typeof payload === 'string') return { fault: payload };
+    if (audience === '' && payload.aud !== undefined) return { fault: NO_AUDIENCE };
     const expiresMs = payload.exp! * 1000;
     if (expiresMs <= nowMs) return { fault: EXPIRED };
     const name = Object.hasOwn(payload, claim) ? payload[claim] : undefined;

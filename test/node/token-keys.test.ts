@@ -147,6 +147,15 @@ describe('tokens', () => {
   const keys = keysOf({ 'token-key-file': path, 'token-issuer': 'https://issuer', 'token-audience': 'holdfast' });
   const ours = { iss: 'https://issuer', aud: ['other', 'holdfast'] };
 
+  test('without token-audience, only those that name no audience', async () => {
+    const plain = keysOf({ 'token-key-file': path });
+    expect(await judge(plain, await sign('EdDSA', ed.privateKey))).toHaveProperty('user', 'alice');
+    for (const aud of ['mail', ['mail', 'holdfast'], '', []])
+      expect(await judge(plain, await sign('EdDSA', ed.privateKey, { aud }))).toEqual({
+        fault: 'it names an audience (aud), but this node has none: set token-audience',
+      });
+  });
+
   test('signed by any of the keys', async () => {
     const alice = { user: 'alice', expiresMs: (nowSeconds() + 60) * 1000 };
     expect(await judge(keys, await sign('RS256', rsa.privateKey, { ...ours, header: { kid: 'one' } }))).toEqual(alice);

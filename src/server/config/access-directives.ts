@@ -26,7 +26,7 @@ export const accessDirectives = {
   'token-audience': text('', {
     ...network,
     scope: 'compared',
-    docs: 'Audience (aud) that tokens must have; empty: any. Set it if the same keys sign tokens for other services.',
+    docs: 'Audience (aud) that tokens must have; empty: only tokens without an audience are accepted.',
   }),
   'token-user-claim': text('sub', {
     ...network,
