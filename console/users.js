@@ -42,6 +42,7 @@ export function users(app) {
         all.map((one, i) => {
           const user = names[i] ?? '';
           const flags = /** @type {string[]} */ (one['flags'] ?? []);
+          const passwords = one['passwords']?.length ?? 0;
           const selectors = (one['selectors'] ?? []).map(fieldsOf);
           /** @param {string} field */
           const cell = (field) =>
@@ -52,8 +53,8 @@ export function users(app) {
               ? 'disabled'
               : flags.includes('nopass')
                 ? 'without a password'
-                : one['passwords']?.length > 0
-                  ? 'with a password'
+                : passwords > 0
+                  ? `with ${passwords} ${passwords === 1 ? 'password' : 'passwords'}`
                   : 'has no password yet',
             cell('commands'),
             cell('keys'),
@@ -96,10 +97,9 @@ export function users(app) {
   };
   const set = async () => {
     const words = rules['value'].trim() === '' ? [] : rules['value'].trim().split(/\s+/);
-    await run(
-      ['ACL', 'SETUSER', name['value'], ...(password['value'] === '' ? [] : [`>${password['value']}`]), ...words],
-      { write: true },
-    );
+    // The password comes last, so that a rule such as reset or nopass does not remove it.
+    const all = password['value'] === '' ? words : ['resetpass', ...words, `>${password['value']}`];
+    await run(['ACL', 'SETUSER', name['value'], ...all], { write: true });
     password['value'] = '';
     rules['value'] = '';
     toast(`${name['value']} is changed on all nodes.`);
@@ -131,7 +131,7 @@ export function users(app) {
               'p.dim',
               "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +
                 'keys, &pattern for channels, +command and +@category to allow, - to deny, reset to clear all. A new ' +
-                'user is off until it is set on.',
+                "user is off until it is set on. A new password replaces all of the user's passwords.",
             ),
           ),
     ),

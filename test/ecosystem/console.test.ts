@@ -138,14 +138,18 @@ async function administer(
   await picture('commands');
   await node.ask('DEL', 'typed');
 
+  await node.ask('ACL', 'SETUSER', 'eve', 'on', '>old', '>older');
   await browser.click('nav a', 'Users');
+  await browser.sees('with 2 passwords', 'td');
   await browser.type('#user-name', 'eve');
   await browser.type('#user-password', 'secret');
   await browser.type('#user-rules', 'on ~* +@all');
   await browser.click('#set-user');
-  await browser.sees('eve', 'td');
+  await browser.sees('eve is changed');
+  await browser.sees('with 1 password', 'td');
   await picture('users');
   const eve = await node.connect();
+  await expect(eve.ask('AUTH', 'eve', 'old')).rejects.toThrow('WRONGPASS');
   await eve.ask('AUTH', 'eve', 'secret');
   await eve.ask('CLIENT', 'SETNAME', 'short-lived');
   await browser.click('nav a', 'Clients');
