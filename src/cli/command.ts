@@ -21,4 +21,5 @@ export const TARGET = `  --to HOST:PORT        any member; or --config FILE, a n
   --user U              the user to log in as (default)
   --askpass             prompt for the password. It can also come from --password-file FILE or the variable REDISCLI_AUTH,
                         or from --password P, which other users can see in the process list
-  --tls                 if PORT is a tls-port; with --cacert FILE, and --cert FILE --key FILE for a client certificate`;
+  --tls                 if PORT is a tls-port; with --cacert FILE, and --cert FILE --key FILE for a client certificate
+  --any-name            accept every certificate of that CA, whatever its name; only for a CA of your own`;

@@ -354,7 +354,8 @@ ${TIER}
   --keys-per-second N   (--scan) most keys to read in a second before the cut-over; default 10000
   --mib-per-second N    (--scan) most MiB likewise; default 20
   --source-askpass      (live) prompt for the source's password; or use --source-password-file FILE, which each login reads
-  --source-cacert FILE  the CA to trust for rediss://; --source-cert FILE --source-key FILE for a client certificate`,
+  --source-cacert FILE  the CA to trust for rediss://; --source-cert FILE --source-key FILE for a client certificate
+  --source-any-name     accept every certificate of that CA, whatever its name; only for a CA of your own`,
   },
   export: {
     usage: [
@@ -377,7 +378,8 @@ ${TARGET.replace('--to HOST:PORT  ', '--from HOST:PORT')}
 ${MEMORY}
 ${TIER}
   --target-askpass      prompt for the server's password; or use --target-password-file FILE, which each login reads
-  --target-cacert FILE  the CA to trust for rediss://; --target-cert FILE --target-key FILE for a client certificate`,
+  --target-cacert FILE  the CA to trust for rediss://; --target-cert FILE --target-key FILE for a client certificate
+  --target-any-name     accept every certificate of that CA, whatever its name; only for a CA of your own`,
   },
   chaos: {
     usage: [

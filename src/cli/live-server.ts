@@ -2,13 +2,13 @@
 import { OperationalError } from '../base/errors.ts';
 import { textOf, type RespAddress, type RespClient } from '../client/resp-client.ts';
 import { takeSecret } from './password.ts';
-import { takeTlsFiles } from './target.ts';
+import { takeCredentials } from './target.ts';
 
 export const isServerUrl = (arg: string | undefined): arg is string => arg !== undefined && /^rediss?:\/\//.test(arg);
 
 /** Takes the options for TLS (`--prefix-cacert` and so on) and the password out of the arguments. */
 export async function serverOf(url: string, prefix: 'source-' | 'target-', args: string[]): Promise<RespAddress> {
-  const files = takeTlsFiles(args, prefix);
+  const credentials = takeCredentials(args, prefix);
   let parsed: URL;
   try {
     parsed = new URL(url);
@@ -29,7 +29,7 @@ export async function serverOf(url: string, prefix: 'source-' | 'target-', args:
     );
   const user = decoded(parsed.username, 'user');
   const isTls = protocol === 'rediss:';
-  if (!isTls && Object.keys(files).length > 0)
+  if (!isTls && Object.keys(credentials.options).length > 0)
     throw new OperationalError(
       'CONFIG',
       `command line: --${prefix}cacert, --${prefix}cert and --${prefix}key need rediss://`,
@@ -47,7 +47,7 @@ export async function serverOf(url: string, prefix: 'source-' | 'target-', args:
     port: port === '' ? 6379 : Number(port),
     user: user === '' ? undefined : user,
     password: secret ?? decoded(parsed.password, 'password'),
-    ...(isTls ? { tls: () => ({ options: files }) } : {}),
+    ...(isTls ? { tls: () => credentials } : {}),
   };
 }
 

@@ -10,6 +10,7 @@ import { loadConfig } from '../node/load-config.ts';
 import { ownClientAddress } from '../node/snapshotter/members.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { savedText } from '../platform/text-file.ts';
+import type { TlsCredentials } from '../platform/tls-dial.ts';
 import { takeSecret } from './password.ts';
 
 /** Same variable as redis-cli's. */
@@ -23,14 +24,15 @@ export async function takeTarget(args: string[], option: 'to' | 'from' = 'to'): 
   const loaded =
     config !== undefined ? loadConfig(nodeConfigFiles, config, []) : at === undefined ? environmentConfig() : undefined;
   if (at === undefined && loaded === undefined) return undefined;
-  const files = takeTlsFiles(args, '');
+  const credentials = takeCredentials(args, '');
   const isTls = takeFlag(args, 'tls');
-  if (!isTls && Object.keys(files).length > 0)
+  if (!isTls && Object.keys(credentials.options).length > 0)
     throw new OperationalError('CONFIG', 'command line: --cacert, --cert and --key need --tls');
   const own = loaded === undefined ? undefined : ownClientAddress(loaded.values);
+  const named = at === undefined ? own! : { ...parseAddress(at, ''), tls: own?.tls };
   return {
-    ...(at === undefined ? own! : { ...parseAddress(at, ''), tls: own?.tls }),
-    ...(isTls ? { tls: () => ({ options: files }) } : {}),
+    ...named,
+    ...(isTls ? { tls: () => credentials, givenHost: named.host } : {}),
     ...(await takeLogin(args, own)),
   };
 }
@@ -59,13 +61,20 @@ function passwordInEnvironment(): Login {
   return password === '' ? { password } : { password, passwordFrom: PASSWORD_VARIABLE };
 }
 
-/** Reads the files of `--prefix-cacert` and so on. */
-export function takeTlsFiles(args: string[], prefix: string): SecureContextOptions {
-  return {
+/** Takes `--prefix-cacert` and the other options for TLS out of the arguments, and reads their files. */
+export function takeCredentials(args: string[], prefix: string): TlsCredentials {
+  const options = {
     ...fileOf(args, `${prefix}cacert`, 'ca'),
     ...fileOf(args, `${prefix}cert`, 'cert'),
     ...fileOf(args, `${prefix}key`, 'key'),
   };
+  const flag = `${prefix}any-name`;
+  if (!takeFlag(args, flag)) {
+    const advice = `dial a name that the certificate has, or add --${flag} if the CA of --${prefix}cacert signs only for your own servers`;
+    return { options, nameCheck: { advice } };
+  }
+  if (options.ca === undefined) throw new OperationalError('CONFIG', `command line: --${flag} needs --${prefix}cacert`);
+  return { options };
 }
 
 function fileOf(args: string[], option: string, name: 'ca' | 'cert' | 'key'): SecureContextOptions {

@@ -1,19 +1,22 @@
 // TLS from this node to others: the certificate that it shows, and the check of theirs.
 //
 // What must hold: as in Redis, a node is trusted by who signed its certificate, whatever its name and address. Without
-// tls-ca-cert-file its name must match too.
+// tls-ca-cert-file its name must match too, and so must that of a server for which a command line names the CA.
 import { isIP } from 'node:net';
 import { checkServerIdentity, type ConnectionOptions, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import type { TlsIdentity } from './tls-acceptor.ts';
 
-/** TLS settings of this node. `certificate`: nodes that show the same one are trusted. */
-export type TlsCredentials = Pick<TlsIdentity, 'options'> & Partial<Pick<TlsIdentity, 'certificate'>>;
+/** TLS settings of this node, or of a command. `certificate`: nodes that show the same one are trusted. */
+export interface TlsCredentials extends Pick<TlsIdentity, 'options'>, Partial<Pick<TlsIdentity, 'certificate'>> {
+  /** Present if the server's name must match although `options` has a CA. `advice` follows the refusal. */
+  readonly nameCheck?: { readonly advice: string };
+}
 
 /** Returns options that accept every server: check it with `distrustOf`. */
-export function credentialsOf({ options }: TlsCredentials): ConnectionOptions {
+export function credentialsOf({ options, nameCheck }: TlsCredentials): ConnectionOptions {
   const { cert, key, ca, ciphers, minVersion, maxVersion } = options as SecureContextOptions;
-  const known = ca === undefined ? {} : { ca, checkServerIdentity: () => undefined };
-  return { cert, key, ciphers, minVersion, maxVersion, ...known, rejectUnauthorized: false };
+  const anyName = ca === undefined || nameCheck !== undefined ? {} : { checkServerIdentity: () => undefined };
+  return { cert, key, ca, ciphers, minVersion, maxVersion, ...anyName, rejectUnauthorized: false };
 }
 
 /** Resolvers also read `127.1` and `0x7f000001` as addresses. No host name ends in such a label. */
@@ -34,11 +37,13 @@ export function serverNameOf(host: string, givenHost = host): ConnectionOptions 
 }
 
 /** Returns why the server is not trusted. This node's own certificate is always trusted. */
-export function distrustOf(socket: TLSSocket, { certificate }: TlsCredentials): string | undefined {
+export function distrustOf(socket: TLSSocket, { certificate, nameCheck }: TlsCredentials): string | undefined {
   if (
     socket.authorized ||
     (certificate !== undefined && socket.getPeerX509Certificate()?.raw.equals(certificate.raw) === true)
   )
     return undefined;
-  return `its certificate is not trusted: ${String(socket.authorizationError)}`;
+  const reason = String(socket.authorizationError);
+  const advice = reason === 'ERR_TLS_CERT_ALTNAME_INVALID' && nameCheck !== undefined ? `; ${nameCheck.advice}` : '';
+  return `its certificate is not trusted: ${reason}${advice}`;
 }
