@@ -28,6 +28,7 @@ import { directivesIn, nameOf, variableOf, type Assignment, type Environment } f
 import { fateOf, isAlsoTaken, isRepeated } from './redis-directives.ts';
 import { implyDefaults, logDiskBytesOn, relationMistakes } from './relations.ts';
 import { mayBeSecret } from './secrets.ts';
+import { unmeantAsGiven, unmeantInFile } from './unmeant-text.ts';
 import type { GivenUser } from './user-lines.ts';
 
 /** File access for the server. `read` and `replace` throw the system's errors. */
@@ -90,13 +91,14 @@ export function hasOwnStore({ values, sources }: Pick<LoadedConfig, 'values' | '
 const INCLUDE_DEPTH_MAX = 16;
 const NOT_SHOWN = '(not shown)';
 
-/** Splits a line into arguments, or returns its mistake. */
-export function splitArgs(line: string): readonly string[] | { readonly error: string } {
+/** Splits a line into arguments, or returns its mistake. Adds each to `written` as the line has it. */
+export function splitArgs(line: string, written: string[] = []): readonly string[] | { readonly error: string } {
   const args: string[] = [];
   let at = 0;
   for (;;) {
     while (at < line.length && /\s/.test(line[at]!)) at++;
     if (at >= line.length) return args;
+    const start = at;
     const quote = line[at];
     if (quote === '"' || quote === "'") {
       const quoted = quote === '"' ? readDoubleQuoted(line, at + 1) : readSingleQuoted(line, at + 1);
@@ -106,10 +108,10 @@ export function splitArgs(line: string): readonly string[] | { readonly error: s
       args.push(quoted.text);
       at = quoted.end;
     } else {
-      const start = at;
       while (at < line.length && !/\s/.test(line[at]!)) at++;
       args.push(line.slice(start, at));
     }
+    written.push(line.slice(start, at));
   }
 }
 
@@ -158,7 +160,7 @@ function readSingleQuoted(line: string, start: number): Quoted | undefined {
 
 /** Quotes an argument so that reading the file gives the same argument. */
 export function quoteArg(arg: string): string {
-  if (arg !== '' && !/[\s"'\\#\x00-\x1f\x7f]/.test(arg)) return arg;
+  if (arg !== '' && !/[\s"'\\#\x00-\x1f\x7f]/.test(arg) && unmeantInFile(arg) === undefined) return arg;
   const escaped = arg.replace(/[\\"\x00-\x1f\x7f]/g, (c) => {
     if (c === '\\' || c === '"') return `\\${c}`;
     if (c === '\n') return '\\n';
@@ -166,7 +168,7 @@ export function quoteArg(arg: string): string {
     if (c === '\t') return '\\t';
     return `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`;
   });
-  return `"${escaped}"`;
+  return `"${unmeantInFile(`"${escaped}"`) === undefined ? escaped : escaped.replace(/[${]/g, '\\$&')}"`;
 }
 
 /** Guesses which directive a misspelled name means. */
@@ -215,7 +217,8 @@ class Loader {
     const trimmed = line.trim();
     if (trimmed === '' || trimmed.startsWith('#')) return;
     const where = `${file}:${number}`;
-    const args = splitArgs(trimmed);
+    const written: string[] = [];
+    const args = splitArgs(trimmed, written);
     // Lines of users have passwords too. Like any name that is no directive's, `user` counts as a secret's.
     const first = /^\S*/.exec(trimmed)![0];
     const isSecret = first.toLowerCase() !== 'include' && mayBeSecret(first);
@@ -237,8 +240,18 @@ class Loader {
       this.mistakes.push(
         `${where}: ${name}: a comment must be on a line of its own: ${isSecret ? NOT_SHOWN : rest.slice(comment).join(' ')}`,
       );
-    } else if (name.toLowerCase() === 'include') this.include(rest, file, where, chain);
+    } else if (this.#refuseUnmeant(name, written.slice(1), where, unmeantInFile)) return;
+    else if (name.toLowerCase() === 'include') this.include(rest, file, where, chain);
     else this.set(name, rest, where, { kind: 'file', file, line: number }, chain.length > 1);
+  }
+
+  /** Returns whether an argument is a mistake. Directives that have no effect may hold anything. */
+  #refuseUnmeant(name: string, args: readonly string[], where: string, judge: typeof unmeantInFile): boolean {
+    const lower = name.toLowerCase();
+    if (directiveNamed(name) === undefined && lower !== 'user' && lower !== 'include') return false;
+    const reason = args.map((arg) => judge(arg, lower === 'user')).find((found) => found !== undefined);
+    if (reason !== undefined) this.mistakes.push(`${where}: ${name}: ${reason}`);
+    return reason !== undefined;
   }
 
   /** `file`: the including one; empty: the command line. */
@@ -287,12 +300,14 @@ class Loader {
   }
 
   #assign({ variable, name, value, isFromFile }: Assignment): void {
-    if (name === 'include') return this.include([value], '', variable, []);
     const known = directiveNamed(name);
     // A value of one argument is taken as it is, so that a password needs no quotes.
-    const takesSeveral = value !== '' && (known === undefined || directive(known).multiple);
+    const takesSeveral = value !== '' && name !== 'include' && (known === undefined || directive(known).multiple);
     const args = takesSeveral ? splitArgs(value) : [value];
     if ('error' in args) this.mistakes.push(`${variable}: ${args.error}`);
+    // The file of a secret is no template, and what generates one may put any text there.
+    else if (!isFromFile && this.#refuseUnmeant(name, args, variable, unmeantAsGiven)) return;
+    else if (name === 'include') this.include(args, '', variable, []);
     else if (!takesSeveral && LINE_END.test(value)) this.mistakes.push(`${variable}: the value must be a single line`);
     else if (isFromFile && known !== undefined && !directive(known).parse(args, undefined).ok)
       this.mistakes.push(`${variable}: ${name}: given: ${NOT_SHOWN}; expected: ${directive(known).expected}`);
@@ -301,6 +316,7 @@ class Loader {
 
   readCommandLine(args: readonly string[]): void {
     for (const [name = '', ...rest] of commandLineDirectives(args, this.mistakes)) {
+      if (this.#refuseUnmeant(name, rest, 'command line', unmeantAsGiven)) continue;
       if (name.toLowerCase() === 'include') this.include(rest, '', 'command line', []);
       else this.set(name, rest, 'command line', { kind: 'command line' }, false);
     }

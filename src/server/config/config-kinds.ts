@@ -11,6 +11,7 @@ import {
   type IntegerSettingName,
 } from '../../base/replicated-settings.ts';
 import { strayByte } from './config-text.ts';
+import { CURLY_QUOTE } from './unmeant-text.ts';
 
 export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: string };
 
@@ -300,6 +301,8 @@ function patternMistake(pattern: string): string | undefined {
   if (/\s/.test(pattern) || pattern.endsWith('\\'))
     return 'a pattern cannot contain a space or end in a backslash: match that byte with ?';
   if (/^["'#]/.test(pattern)) return `a pattern cannot begin with ${pattern[0]!}: write [${pattern[0]!}] to match it`;
+  if (CURLY_QUOTE.test(pattern))
+    return 'a pattern cannot begin with a curly quote: leave it out, or match its bytes with ?';
   if (/^(?:yes|no|on|off|true|false)$/i.test(pattern))
     return `the patterns name keys: write auto for job queues, * for all keys, none for no key, or [${pattern[0]!}]${pattern.slice(1)} for that key`;
   if (/(?<!\[),/.test(pattern)) return 'the patterns are separated by spaces: write [,] to match a comma';

@@ -7,6 +7,7 @@ import { joinedRules, RULES_BYTES_MAX, UserState } from '../../commands/acl/user
 import { tooManyRules, tooManyUsers, USERS_MAX } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { bytesOf, fileText, LINE_END } from './config-text.ts';
+import { unmeantInAclFile } from './unmeant-text.ts';
 
 /** Arguments in latin1, and their place. */
 export interface GivenUser {
@@ -71,7 +72,12 @@ export function readUserFile(
       const args = line.split(/[ \t]+/).filter((arg) => arg !== '');
       if (args.length === 0 || args[0]!.startsWith('#')) return;
       const where = `${file}:${i + 1}`;
-      if (args[0] !== 'user' || args.length < 2)
+      const unmeant = args
+        .slice(2)
+        .map((rule) => unmeantInAclFile(Buffer.from(rule, 'latin1').toString()))
+        .find(Boolean);
+      if (unmeant !== undefined) mistakes.push(`${where}: ${unmeant}.`);
+      else if (args[0] !== 'user' || args.length < 2)
         mistakes.push(`${where}: should start with user keyword followed by the username.`);
       else given.push({ where, args });
     });
