@@ -5,7 +5,7 @@ import { Writable } from 'node:stream';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { RespAddress } from '../client/resp-client.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
-import { savedText } from '../platform/text-file.ts';
+import { fileText, LINE_END, strayByte } from '../server/config/config-text.ts';
 
 const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
@@ -48,13 +48,15 @@ function passwordIn(file: string, option: string): RespAddress['password'] {
 
 /** Returns a reason if the file has no password. */
 function linesOf(file: string): readonly [string, ...string[]] | string {
-  let text: string;
+  let text: ReturnType<typeof fileText>;
   try {
-    text = savedText(readFileSync(file));
+    text = fileText(readFileSync(file));
   } catch (thrown) {
     return `${file} cannot be read: ${errorText(thrown)}`;
   }
-  const [first = '', ...others] = text.split('\n');
+  if (typeof text !== 'string') return `${file}: ${text.error}`;
+  if (strayByte(text) !== undefined) return `${file} is not valid UTF-8: save it as UTF-8`;
+  const [first = '', ...others] = text.split(LINE_END);
   return first === '' ? `the first line of ${file} must be the password, but is empty` : [first, ...others];
 }
 

@@ -12,7 +12,7 @@ import { askSecret } from '../../src/cli/password.ts';
 import { takeTarget } from '../../src/cli/target.ts';
 import { passwordOf, RespClient } from '../../src/client/resp-client.ts';
 
-function file(text: string): string {
+function file(text: string | Uint8Array): string {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-target-'));
   onTestFinished(() => fs.rmSync(dir, { recursive: true }));
   fs.writeFileSync(path.join(dir, 'file'), text);
@@ -82,6 +82,16 @@ describe('the login', () => {
     );
     fs.writeFileSync(token, 'third');
     expect(passwordOf(server)).toBe('third');
+  });
+
+  test.each([
+    ['latin1', 'pässword\n', 'is not valid UTF-8'],
+    ['utf16le', 'password\n', 'it is in UTF-16'],
+    ['utf16le', '\ufeffpassword\n', 'it is in UTF-16'],
+  ] as const)('refuses a password file in %s with %j', async (encoding, text, reason) => {
+    await expect(login('--to', 'db:1', '--password-file', file(Buffer.from(text, encoding)))).rejects.toThrow(
+      new RegExp(`--password-file: \\S+ ${reason}`),
+    );
   });
 
   test('reads a pipe only once', async () => {
