@@ -40,3 +40,12 @@ export function escapedBytes(text: string): string {
  * machine stores the result, so a change needs a machine version.
  */
 export const printable = (text: string, charsMax: number): string => text.slice(0, charsMax).replace(/[^ -~]/g, '?');
+
+const escapedUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+
+/** Escapes control characters as JSON would, also those that it leaves alone: DEL, C1 and two line separators. */
+export const escapeControls = (text: string): string => text.replace(/[\p{Cc}\u2028\u2029]/gu, escapedUnit);
+
+/** Does what escapeControls does, but keeps tabs and line ends. Lines of JSON keep their meaning. */
+export const escapeControlsInLines = (text: string): string =>
+  text.replace(/(?![\t\n\r])[\p{Cc}\u2028\u2029]/gu, escapedUnit);

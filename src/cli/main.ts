@@ -6,6 +6,7 @@ import { featureCommandNamed } from '../features/all-cli.ts';
 import { VERSION } from '../node/version.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { split, takeOption } from '../platform/options.ts';
+import { escapeControlsOn } from '../platform/terminal.ts';
 import { helpAsked, helpOf, overview, unknownCommand } from './help.ts';
 
 function explain(name: string): void {
@@ -129,6 +130,8 @@ async function run(argv: readonly string[]): Promise<void> {
 // Must run before code that an old release of Node.js can't load.
 demandNodeVersion();
 routeLookups();
+escapeControlsOn(process.stdout);
+escapeControlsOn(process.stderr);
 // A reader such as `head` may end early. The command then loses its output, but still finishes its work.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') return;

@@ -4,10 +4,11 @@
 // text:  2026-11-20T15:00:00.000Z n1 WARN consensus: message key=value key="two words"
 // json:  {"level":"warn","time":"2026-11-20T15:00:00.000Z","node":"n1","thread":"consensus","key":"value","msg":"message"}
 //
-// Each record is one line, whatever it contains: in text, control characters and quotes are escaped as in JSON.
+// Each record is one line, whatever it contains: control characters and quotes are escaped as in JSON.
 import { pino } from 'pino';
 import { OperationalError, errorText } from '../base/errors.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { escapeControls, escapeControlsInLines } from '../base/quoted.ts';
 import { LogOutput, logOutputOf } from './log-output.ts';
 
 /** Redis's names for `loglevel`. We have fewer levels, so verbose equals notice. */
@@ -50,7 +51,9 @@ export class PinoLogger implements Logger {
         serializers: { error: serializeError, err: serializeError },
         ...(text ? { nestedKey: 'fields' } : {}),
       },
-      text ? new TextLines(options.node, options.thread, sink) : sink,
+      text
+        ? new TextLines(options.node, options.thread, sink)
+        : { write: (line) => sink.write(escapeControlsInLines(line)) },
     );
     if (!(sink instanceof LogOutput)) return;
     this.#output = sink;
@@ -117,11 +120,6 @@ function valueText(value: unknown): string {
   if (typeof value === 'string')
     return /^[^\s"=\\\p{Cc}]+$/u.test(value) ? value : escapeControls(JSON.stringify(value));
   return escapeControls(JSON.stringify(value) ?? 'undefined');
-}
-
-/** Escapes control characters that JSON leaves alone (DEL, C1, two line separators). */
-function escapeControls(text: string): string {
-  return text.replace(/[\p{Cc}\u2028\u2029]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /**

@@ -3,10 +3,21 @@
 import { greatest } from '../base/extremes.ts';
 import { KiB, MiB } from '../base/limits.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { escapeControlsInLines } from '../base/quoted.ts';
 
 const REDRAW_MS = 100;
 
 export const print = (text: string): void => void process.stdout.write(`${text}\n`);
+
+/**
+ * Makes the stream escape the control characters of all text, so that no key, name or reply that a command prints can
+ * control the terminal. Bytes pass unchanged, for output that must be exact.
+ */
+export function escapeControlsOn(stream: NodeJS.WritableStream): void {
+  const write = stream.write.bind(stream) as (chunk: unknown, encoding?: unknown, done?: unknown) => boolean;
+  stream.write = (chunk: unknown, encoding?: unknown, done?: unknown) =>
+    write(typeof chunk === 'string' ? escapeControlsInLines(chunk) : chunk, encoding, done);
+}
 
 export class ProgressLine {
   readonly #stream = process.stderr;

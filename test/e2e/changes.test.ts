@@ -108,3 +108,18 @@ test('older changes come from a snapshot, the archive and the live log, as recor
   const oldest = /^GONE .* the oldest position is (\S+)$/.exec((await readAll(again, '1-0')) as string)![1]!;
   expect(valuesOf(await readAll(again, oldest))).toEqual(upTo(105, 101));
 });
+
+test('no control character of a key, a value or an argument reaches the terminal', async () => {
+  const node = await (await startCluster({ nodes: 1 })).leader();
+  const [from, to] = [await now(node), `127.0.0.1:${node.port}`];
+  const text = 'a\u009b2J\u007f';
+  await node.ask('SET', Buffer.from(text), Buffer.from(text));
+  const { output } = await runHoldfast(['changes', '--from', from, '--values', '--to', to]);
+  expect(JSON.parse(output.split('\n').find((line) => line.startsWith('{'))!)).toMatchObject({
+    key: text,
+    value: text,
+  });
+  const refusal = await runHoldfast(['members', text, '--to', to]);
+  expect(refusal.output).toContain(String.raw`a\u009b2J`);
+  expect(output + refusal.output).not.toMatch(/(?!\n)\p{Cc}/u);
+});

@@ -20,6 +20,12 @@ function capture(overrides: Partial<LoggerOptions> = {}): { logger: PinoLogger; 
 }
 
 describe('the logger', () => {
+  test('escapes the control characters of C1 in JSON too', () => {
+    const { logger, lines } = capture({ format: 'json' });
+    logger.warn({ key: 'a\u009b2J' }, 'a large key');
+    expect(lines[0]).toMatch(/"key":"a\\u009b2J".*\n$/);
+  });
+
   test('writes one readable line a record', () => {
     const { logger, lines } = capture();
     logger.warn({ peer: 'n2', term: 7, reason: 'two words', nothing: null, list: [1, 2] }, 'lost the peer');
