@@ -47,6 +47,8 @@ export interface Facts {
   readonly redisFiles: readonly string[];
   /** Undefined without tier-dir. */
   readonly tierDirectory?: DirectoryFacts | undefined;
+  /** Directories and log files that other accounts can use. */
+  readonly openToOthers: readonly string[];
   readonly keys: KeyFacts;
   readonly syncs: SyncTimes;
   readonly system: SystemFacts;
@@ -93,6 +95,7 @@ export function findingsOf(facts: Facts): Finding[] {
     configuration,
     software,
     dataDirectory,
+    access,
     filesOfRedis,
     encryption,
     fileSystem,
@@ -240,6 +243,12 @@ function dataDirectory({ values, directory }: Facts): Finding[] {
     found,
     check,
     typeof identity === 'object' ? `${dir} belongs to node ${identity.nodeName} in cluster ${identity.clusterId}` : dir,
+  );
+}
+
+function access({ openToOthers }: Facts): Finding[] {
+  return openToOthers.map((one) =>
+    note('access', `${one} is open to all accounts of this machine; run chmod o= ${one}`),
   );
 }
 
@@ -752,7 +761,10 @@ function tokens({ values, tokenKeys }: Facts): Finding[] {
   if (tokenKeys.length === 0) return [];
   if (values['token-audience'] === '')
     return [
-      note(check, 'a token that the issuer signs for any other service is accepted here too; set token-audience'),
+      note(
+        check,
+        'only tokens without an audience (aud) are accepted, whatever service they are for; set token-audience',
+      ),
     ];
   return [ok(check, `${values['token-key-file']} can be used, keys: ${tokenKeys.length}`)];
 }

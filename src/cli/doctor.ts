@@ -14,6 +14,7 @@ import { takeFlag } from '../platform/options.ts';
 import { tableText } from '../platform/terminal.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { usesTls } from '../server/config/directives.ts';
+import { openToOthers } from './doctor-access.ts';
 import { findingsOf, type Facts, type Finding } from './doctor-checks.ts';
 import { directoryFacts, hangs, HUNG_SECONDS, keyFacts, syncTimes, systemFacts } from './doctor-machine.ts';
 import { askMembers, askOwnNode, portFacts, storeFacts, type NodeAnswer } from './doctor-network.ts';
@@ -149,6 +150,7 @@ async function factsOf(loaded: LoadedConfig): Promise<Facts> {
     directory,
     redisFiles: redisFilesIn(values.dir, loaded),
     tierDirectory: values['tier-dir'] === '' || !values['member-data'] ? undefined : directoryFacts(values['tier-dir']),
+    openToOthers: openToOthers(values, store?.location),
     running,
     members,
     ports,

@@ -16,6 +16,7 @@ import type { DataDirIdentity } from '../../src/log/disk/identity-file.ts';
 import { requestRescue } from '../../src/node/rescue.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { defaultValues } from '../../src/server/config/directives.ts';
+import { tempDir } from '../lib/temp-dir.ts';
 
 const identity: DataDirIdentity = {
   clusterId: 'c1',
@@ -89,6 +90,7 @@ const well: Facts = {
     holder: 77,
   },
   redisFiles: [],
+  openToOthers: [],
   keys: { ids: ['k1', 'k2'], fileIds: ['k0'], currentId: 'k2', error: undefined },
   syncs: [0.4, 0.5, 2],
   system: {
@@ -696,6 +698,36 @@ test('the command looks at this machine, and leaves all as it was', async () => 
     text: expect.stringContaining(`127.0.0.1:${port} is in use by another program`) as string,
   });
   expect((await run(undefined, ...args)).code).toBe(1);
+});
+
+test('the command reports the directories and log files that are open to others, and leaves them so', async () => {
+  const above = tempDir();
+  const [dir, store, log] = ['data', 'store', 'node.log'].map((name) => path.join(above, name)) as [
+    string,
+    string,
+    string,
+  ];
+  for (const folder of [dir, store]) fs.mkdirSync(folder);
+  fs.writeFileSync(log, '');
+  const args = [
+    '--dir',
+    dir,
+    '--port',
+    String(await freePorts(1)),
+    '--object-store',
+    `file://${store}`,
+    '--logfile',
+    log,
+  ];
+  const reported = async (mode: number): Promise<string[]> => {
+    for (const one of [dir, store, log]) fs.chmodSync(one, mode);
+    const { findings } = JSON.parse((await run(undefined, ...args)).output) as Report;
+    return findings.filter(({ check }) => check === 'access').map(({ text }) => text.split('; ')[1]!);
+  };
+  expect(await reported(0o750)).toEqual([]);
+  expect(await reported(0o755)).toEqual([dir, log, store].map((one) => `run chmod o= ${one}`));
+  init(undefined, args, false);
+  expect(fs.statSync(dir).mode & 0o777).toBe(0o755);
 });
 
 test("a mistake in the file is a problem in serve's words, one on the command line is wrong usage", async () => {
