@@ -123,7 +123,7 @@ const REDIS_8_FORMS = REPLY_FORMS.indexOf('redis-8');
 export const hasRedis8Forms = (settings: Pick<ReplicatedSettings, 'reply-forms'>): boolean =>
   settings['reply-forms'] === REDIS_8_FORMS;
 
-/** Members on which CLIENT LIST, CLIENT KILL and CONFIG SET requirepass act. Records and snapshots store an index. */
+/** Members on which CLIENT LIST, CLIENT KILL and CLIENT PAUSE act. Records and snapshots store an index. */
 export const ADMIN_SCOPES = ['node', 'cluster'] as const;
 export type AdminScope = (typeof ADMIN_SCOPES)[number];
 

@@ -24,6 +24,10 @@ const HELP = [
   '    Write the values in force into the configuration file.',
 ];
 
+/** Returns whether CONFIG SET changes this directive on all nodes. */
+const isShared = (name: string): boolean =>
+  replicatedSettingOf(name.toLowerCase()) !== undefined || name.toLowerCase() === 'requirepass';
+
 function get({ args, reply, server, session }: CommandContext): void {
   const patterns: string[] = [];
   for (let i = 2; i < args.count; i++) patterns.push(args.latin1(i));
@@ -43,10 +47,6 @@ function set(context: CommandContext): void {
       );
     pairs.push([name, value]);
   }
-  const isShared = (name: string): boolean =>
-    replicatedSettingOf(name) !== undefined ||
-    (name.toLowerCase() === 'requirepass' &&
-      (context.users?.isDefaultSet === true || server.config.adminScope === 'cluster'));
   if (session.inExec && pairs.some(([name]) => isShared(name))) {
     return reply.error(
       server.config.errorOf(pairs) ??
@@ -80,10 +80,8 @@ function secretValues(args: Args, push: (position: number) => void, isSecret: (d
       if (args.length(i) > NAME_BYTES_MAX || isSecret(args.latin1(i))) push(i + 1);
 }
 
-function namesReplicatedSetting(args: Args): boolean {
-  for (let i = 2; i < args.count; i += 2)
-    if (args.length(i) <= NAME_BYTES_MAX && replicatedSettingOf(args.latin1(i).toLowerCase()) !== undefined)
-      return true;
+function namesSharedDirective(args: Args): boolean {
+  for (let i = 2; i < args.count; i += 2) if (args.length(i) <= NAME_BYTES_MAX && isShared(args.latin1(i))) return true;
   return false;
 }
 
@@ -140,7 +138,7 @@ export const configCommands: readonly CommandSpec[] = [
       command('set', {
         usage: '(parameter value)...',
         arity: -4,
-        sharedWhen: namesReplicatedSetting,
+        sharedWhen: namesSharedDirective,
         summary: 'Changes directives: all of them, or none',
         complexity: perDirective,
         secretsFrom: secretValues,

@@ -38,8 +38,6 @@ export interface Directive<T> {
   readonly hidden: boolean;
   /** The value is a secret. No log or message shows it; CONFIG GET gives it only by name, to a user with all rights. */
   readonly sensitive: boolean;
-  /** CONFIG GET gives this secret like any other value, as in Redis, whose tools know that they must hide it. */
-  readonly shownAsInRedis: boolean;
   /** Takes several arguments; CONFIG SET splits its value at spaces. */
   readonly multiple: boolean;
   /** Lines of the file add up instead of replacing each other. */
@@ -82,7 +80,6 @@ export interface Options {
   readonly runtime?: boolean;
   readonly hidden?: boolean;
   readonly sensitive?: boolean;
-  readonly shownAsInRedis?: boolean;
   readonly aliases?: readonly string[];
   readonly refusedName?: string;
 }
@@ -117,7 +114,6 @@ export function declare<T>(defaultValue: T, options: Options, codec: Codec<T>): 
     runtime: false,
     hidden: false,
     sensitive: false,
-    shownAsInRedis: false,
     fixed: false,
     multiple: false,
     accumulates: false,

@@ -102,8 +102,6 @@ const isNeverLocal = (name: DirectiveName): name is (typeof NEVER_LOCAL)[number]
 const isReplicated = (name: DirectiveName): name is ReplicatedSettingName & DirectiveName =>
   directive(name).scope === 'replicated';
 
-const isGuarded = (name: DirectiveName): boolean => directive(name).sensitive && !directive(name).shownAsInRedis;
-
 /** Returns how many clients fit into a process with this many descriptors. */
 export function clientsOf(descriptors: number): number {
   return Math.max(descriptors - DESCRIPTORS_KEPT, Math.floor(descriptors / 4), 1);
@@ -218,14 +216,8 @@ export class Config {
    * cluster mode, whose tools visit each node.
    */
   get adminScope(): AdminScope {
-    return this.adminScopeAfter([]);
-  }
-
-  /** Returns the scope that is in force once these settings are. */
-  adminScopeAfter(settings: ConfigChange['replicated']): AdminScope {
     if (this.clusterEnabled || !this.#isShared('admin-scope')) return 'node';
-    const index = new Map(settings).get('admin-scope') ?? this.#cluster().settings['admin-scope'];
-    return must(ADMIN_SCOPES[Number(index)], 'admin-scope is in its range');
+    return must(ADMIN_SCOPES[this.#cluster().settings['admin-scope']], 'admin-scope is in its range');
   }
 
   /** Returns the requirepass with which this node would start again, as far as it knows. */
@@ -268,7 +260,7 @@ export class Config {
 
   /**
    * Answers CONFIG GET. Names stand as the client wrote them, or as declared if a pattern matched. No pattern matches a
-   * secret of Holdfast's own, since exporters publish whatever `*` gives.
+   * secret, since exporters publish whatever `*` gives.
    */
   get(patterns: readonly string[], hasAllRights = false): Array<readonly [string, string]> {
     const found = new Map<string, string>();
@@ -279,13 +271,14 @@ export class Config {
       if (!/[[*?]/.test(pattern)) {
         const name = directiveNamed(pattern);
         const passedOver = this.#passedOver.get(name ?? pattern.toLowerCase());
-        if (name !== undefined && isGuarded(name) && !hasAllRights) continue;
+        if (name !== undefined && directive(name).sensitive && !hasAllRights) continue;
         if (passedOver !== undefined) found.set(pattern, passedOver);
         else if (name !== undefined) show(pattern, name);
         continue;
       }
       for (const [known, name] of directiveNamesAndAliases()) {
-        if (!directive(name).hidden && !isGuarded(name) && globMatchText(pattern, known, true)) show(known, name);
+        if (!directive(name).hidden && !directive(name).sensitive && globMatchText(pattern, known, true))
+          show(known, name);
       }
       for (const [name, value] of this.#passedOver) if (globMatchText(pattern, name, true)) found.set(name, value);
     }

@@ -116,17 +116,16 @@ const network = {
     scope: 'compared',
     runtime: true,
     sensitive: true,
-    shownAsInRedis: true,
     docs:
-      'Password of the user default; empty: none. It applies to this node only, so set it on every node. Once ' +
-      'ACL SETUSER changes that user, or CONFIG SET requirepass does with admin-scope cluster, it no longer applies.',
+      'Password of the user default; empty: none. Set it on every node. CONFIG SET changes it on all nodes, and so ' +
+      'does a restart with a changed line. A line that has become empty opens nothing.',
   }),
   aclfile: text('', {
     group: 'network',
     scope: 'node',
     docs:
-      "File with users, in redis-server's format. A cluster without users loads them from it; later, ACL LOAD " +
-      "reads it and ACL SAVE writes it. Alternatively, put lines 'user <name> <rules>' in this file.",
+      "File with users, in redis-server's format. A restart applies its changes on all nodes, and so does ACL LOAD; " +
+      "ACL SAVE writes it. Alternatively, put lines 'user <name> <rules>' in this file.",
   }),
   ...accessDirectives,
   masteruser: text('', {
@@ -142,7 +141,6 @@ const network = {
     scope: 'node',
     runtime: true,
     sensitive: true,
-    shownAsInRedis: true,
     docs: 'The password of masteruser.',
   }),
   'acl-pubsub-default': oneOf('resetchannels', ['allchannels', 'resetchannels'], {
@@ -356,8 +354,8 @@ const operation = {
     scope: 'replicated',
     runtime: true,
     docs:
-      'Members on which CLIENT LIST, CLIENT KILL by a filter, CLIENT PAUSE and CONFIG SET requirepass act: the node ' +
-      'that gets the command, or the whole cluster. In cluster mode, all but CLIENT PAUSE act on one node.',
+      'Members on which CLIENT LIST, CLIENT KILL by a filter and CLIENT PAUSE act: the node that gets the command, ' +
+      'or the whole cluster. In cluster mode, all but CLIENT PAUSE act on one node.',
   }),
   'reliable-pops': kinds.keyPatterns({
     group: 'operation',

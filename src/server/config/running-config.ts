@@ -1,7 +1,7 @@
 // Serves CONFIG on a running node: replicated settings go through the log, local ones take effect at once.
 //
-// The directive requirepass is local, but with `admin-scope cluster`, or once the default user is set, CONFIG SET also
-// logs the password's hash for that user. The other nodes never learn the password, so their own value is outdated.
+// CONFIG SET requirepass logs the password's hash for the default user, so that no node keeps the old password. The
+// other nodes never learn the password, so their own value of the directive is outdated.
 import type { AdminScope } from '../../base/replicated-settings.ts';
 import { settingVersion } from '../../old/settings.ts';
 import { hashOfRequirepass } from '../../commands/acl/user.ts';
@@ -48,7 +48,7 @@ export class RunningConfig implements ConfigApi {
 
   /** True if this node's requirepass is outdated, and must not pass for the cluster's password. */
   get #hidesPassword(): boolean {
-    return this.adminScope === 'cluster' && this.#isOverruled(this.#server.options.config.values.requirepass);
+    return this.#isOverruled(this.#server.options.config.values.requirepass);
   }
 
   /** Returns whether the default user is set, and to something other than this requirepass. */
@@ -88,13 +88,9 @@ export class RunningConfig implements ConfigApi {
 
   /** Logs the part of a change that holds for all nodes. Calls `done` at once if there is none. */
   #log({ local, replicated }: ConfigChange, done: (error: string | undefined) => void): void {
-    const { accounts, engine, options } = this.#server;
-    const isShared = engine.machine.users.isDefaultSet || options.config.adminScopeAfter(replicated) === 'cluster';
-    // A loading node may not have the setting yet, and must not quietly keep a password that is meant for all nodes.
-    const { 'admin-scope': givenScope, 'cluster-enabled': isClusterMode } = options.config.values;
-    if (!isShared && local.requirepass !== undefined && engine.loading && givenScope === 'cluster' && !isClusterMode)
-      return done(Errors.loading);
-    const password = isShared ? local.requirepass : undefined;
+    const { accounts, engine } = this.#server;
+    const password = local.requirepass;
+    if (password !== undefined && engine.loading) return done(Errors.loading);
     if (replicated.length === 0)
       return password === undefined ? done(undefined) : accounts.setDefaultPassword(password, done);
     for (const [name] of replicated) {

@@ -24,7 +24,6 @@ export const tlsDirectives = {
     ...file,
     scope: 'node',
     sensitive: true,
-    shownAsInRedis: true,
     docs: 'Passphrase of the private key; empty: none.',
   }),
   'tls-ca-cert-file': text('', {

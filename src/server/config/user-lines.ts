@@ -9,6 +9,9 @@ import type { CommandTable } from '../../commands/table.ts';
 import { bytesOf, fileText, LINE_END } from './config-text.ts';
 import { unmeantInAclFile } from './unmeant-text.ts';
 
+/** Matches a rule about a password, also inside a selector. */
+const PASSWORD_SIGN = /(^|[( ])['"]?[><#!]/;
+
 /** Arguments in latin1, and their place. */
 export interface GivenUser {
   readonly where: string;
@@ -43,14 +46,24 @@ export function readUsers(given: readonly GivenUser[], firstRules: readonly stri
   return { lines, mistakes };
 }
 
-/** Repeats a wrong rule in the message only if it can't contain a password. */
+/**
+ * Names each wrong rule by its text, or by its position if the text may be a password: one with its sign, the rest of
+ * one that has spaces, or a bare one in a line that has no other.
+ */
 function errorsOf(state: UserState, rules: readonly string[], names: CommandNames): string[] {
   const joined = joinedRules(rules);
-  if (typeof joined === 'string') return ['Unmatched parenthesis in selector definition.'];
-  return joined.flatMap((rule) => {
+  if (typeof joined === 'string')
+    return [`Unmatched parenthesis in selector definition, at rule ${rules.lastIndexOf(joined) + 1}.`];
+  const hasLogin = joined.some((rule) => /^([>#]|nopass$)/i.test(rule));
+  let followsPassword = false;
+  return joined.flatMap((rule, i) => {
     const error = state.set(rule, { names });
+    const isBare = !/^([-+~%&(@]|db=)/i.test(rule);
+    const mayBePassword = PASSWORD_SIGN.test(rule) || (error !== undefined && isBare && (followsPassword || !hasLogin));
+    followsPassword = mayBePassword;
     if (error === undefined) return [];
-    return [error === RuleError.unknown ? `Error in applying operation '${rule}': ${error}.` : `${error}.`];
+    const named = mayBePassword ? `${i + 1} (not shown, since it may be a password)` : `'${rule}'`;
+    return [`Error in applying operation ${named}: ${error}.`];
   });
 }
 

@@ -140,7 +140,7 @@ describe('CONFIG GET', () => {
     expect(Object.keys(get('*'))).toEqual(
       [...directiveNamesAndAliases()]
         .map(([name]) => name)
-        .filter((name) => !['cluster-secret', 'standby-password'].includes(name))
+        .filter((name) => !/^(cluster-secret|standby-password|requirepass|masterauth|tls-key-file-pass)$/.test(name))
         .filter((name) => !['cluster-secret-previous', 'failpoint', 'tier-cools-all'].includes(name)),
     );
     expect(get('failpoint')).toEqual({ failpoint: 'x 1' });

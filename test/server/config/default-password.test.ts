@@ -54,22 +54,20 @@ test.each([
   ['with the scope node', ['--admin-scope', 'node'], 'requirepass two'],
   ['in cluster mode', ['--cluster-enabled', 'yes'], 'requirepass two'],
   ['if the same command chooses that', [], 'requirepass two admin-scope node'],
-])('the password stays with the node %s', (_, directives, pairs) => {
+])('the password goes through the log %s', (_, directives, pairs) => {
   const { node, ask } = start('--requirepass', 'one', ...directives);
   expect(ask(`CONFIG SET ${pairs}`)).toBe(OK);
-  expect([node.server.config.adminScope, node.machine.users.isDefaultSet]).toEqual(['node', false]);
+  expect([node.server.config.adminScope, node.machine.users.isDefaultSet]).toEqual(['node', true]);
+  expect(reloaded(node.machine).users.default.accepts('one')).toBe(false);
   expect(opening(node)).toEqual(['two']);
 });
 
-test.each([
-  ['refuses a password that is meant for all nodes', CLUSTER, /^\+OK\r\n-LOADING/, 'one'],
-  ['takes a password of its own', ['--requirepass', 'one', '--admin-scope', 'node'], /^\+OK\r\n\+OK/, 'two'],
-])('a node that has not loaded the settings %s', (_, directives, replies, password) => {
-  const node = new ManualNode(...directives);
+test.each(['cluster', 'node'])('a loading node with the scope %s refuses a new password', (scope) => {
+  const node = new ManualNode(...CLUSTER, '--admin-scope', scope);
   const admin = node.connect();
   admin.send('AUTH one', 'CONFIG SET requirepass two');
-  expect(admin.take()).toMatch(replies);
-  expect(node.server.options.config.values.requirepass).toBe(password);
+  expect(admin.take()).toMatch(/^\+OK\r\n-LOADING/);
+  expect(node.server.options.config.values.requirepass).toBe('one');
 });
 
 test('a password and replicated settings share one record, and local directives wait for it', () => {

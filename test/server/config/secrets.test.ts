@@ -10,16 +10,15 @@ import { MemoryFiles } from '../memory-files.ts';
 const SECRET = 'hunter2-hunter2';
 const NAMES = DIRECTIVE_NAMES.flatMap((name) => [name, ...directive(name).aliases]);
 const SECRETS = NAMES.filter((name) => directive(directiveNamed(name)!).sensitive);
-const OF_REDIS = ['requirepass', 'masterauth', 'tls-key-file-pass'];
-const OWN = SECRETS.filter((name) => !OF_REDIS.includes(name));
 
 test('a directive whose name sounds like a secret is declared one', () => {
   expect(NAMES.filter((name) => /pass(word)?$|secret|auth$/.test(name))).toEqual(SECRETS);
-  expect(OWN).toEqual(expect.arrayContaining(['cluster-secret', 'standby-password']));
+  expect(SECRETS).toEqual(expect.arrayContaining(['cluster-secret', 'requirepass', 'masterauth', 'tls-key-file-pass']));
 });
 
-test.each(OWN)('CONFIG GET gives %s only by name, to a user with all rights', (name) => {
+test.each(SECRETS)('CONFIG GET gives %s only by name, to a user with all rights', (name) => {
   const admin = new Client(ManualNode.leader(`--${name}`, SECRET));
+  admin.ask(`AUTH default ${SECRET}`);
   for (const pattern of ['*', `${name}*`, `${name.slice(0, -1)}?`, `[${name[0]}]${name.slice(1)}`])
     expect(admin.ask(`CONFIG GET ${pattern}`)).not.toContain(SECRET);
   expect(admin.ask(`CONFIG GET ${name.toUpperCase()}`)).toContain(SECRET);
@@ -28,8 +27,21 @@ test.each(OWN)('CONFIG GET gives %s only by name, to a user with all rights', (n
   expect(admin.ask('MULTI', `CONFIG GET ${name}`, 'EXEC')).toBe('+OK | +QUEUED | *1 | *0');
 });
 
-test("CONFIG GET gives Redis's own secrets as Redis does", () => {
-  expect(new Client(ManualNode.leader('--masterauth', SECRET)).ask('CONFIG GET *')).toContain(SECRET);
+test.each([
+  ['on >pw ~* allcomands', "operation 'allcomands': Syntax error"],
+  ['on %X~key', "operation '%X~key': Syntax error"],
+  ['on allkeys ~key', "operation '~key': Adding a pattern"],
+  [`on #${SECRET}`, 'operation 2 (not shown'],
+  [`on <${SECRET}`, 'operation 2 (not shown'],
+  [`on ${SECRET} ~*`, 'operation 2 (not shown'],
+  [`on >two more ${SECRET}`, 'operation 4 (not shown'],
+  [`on nopass (~a >${SECRET})`, 'operation 3 (not shown'],
+  [`on (>${SECRET}`, 'at rule 2'],
+])('the message about the rules %s in an aclfile names the wrong one, and no password', (rules, named) => {
+  const files = new MemoryFiles({ '/users.acl': `user app ${rules}\n` });
+  const load = (): unknown => loadConfig(files, undefined, ['--aclfile', '/users.acl']);
+  expect(load).toThrow(named);
+  expect(load).not.toThrow(SECRET);
 });
 
 test.each([
