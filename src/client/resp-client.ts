@@ -35,7 +35,7 @@ export interface RespAddress {
 export const passwordOf = ({ password }: Pick<RespAddress, 'password'>): string =>
   typeof password === 'string' ? password : password();
 
-const CONNECT_MS_MAX = 10_000;
+export const CONNECT_MS_MAX = 10_000;
 /** Interval of probes that detect a dead machine while an answer takes long. */
 const KEEP_ALIVE_MS = 10_000;
 /** Bytes gathered before a write, and limits of unanswered commands above which `room` waits. */
@@ -85,7 +85,7 @@ export class RespClient {
   /** Longest silence while a reply is due, if the connection may lie idle. */
   #replyMsMax: number | undefined;
 
-  private constructor(socket: net.Socket, address: string, host: string) {
+  constructor(socket: net.Socket, { address, host }: Pick<RespClient, 'address' | 'host'>) {
     this.#socket = socket;
     this.address = address;
     this.host = host;
@@ -97,7 +97,7 @@ export class RespClient {
   }
 
   static async connect(to: RespAddress, timeoutMs = CONNECT_MS_MAX): Promise<RespClient> {
-    const { host, port, path, lookup, tls, givenHost, user, passwordFrom } = to;
+    const { host, port, path, lookup, tls, givenHost } = to;
     const address = path ?? `${host}:${port}`;
     const socket = await new Promise<net.Socket>((resolve, reject) => {
       const identity = path === undefined ? tls?.() : undefined;
@@ -124,18 +124,23 @@ export class RespClient {
       });
     });
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    const client = new RespClient(socket, address, host);
+    return new RespClient(socket, { address, host }).logIn(to, timeoutMs);
+  }
+
+  /** Logs in if the address has a login. A failure closes the connection. */
+  async logIn(to: RespAddress, timeoutMs: number): Promise<this> {
+    const { user, passwordFrom } = to;
     const password = passwordOf(to);
-    if (password === '' && user === undefined) return client;
+    if (password === '' && user === undefined) return this;
     // A stopped process accepts connections but never answers.
-    const timer = setTimeout(() => client.#end('no answer to AUTH'), timeoutMs);
+    const timer = setTimeout(() => this.#end('no answer to AUTH'), timeoutMs);
     try {
-      await client.ask('AUTH', ...(user === undefined ? [] : [user]), password);
-      client.isLoggedIn = true;
+      await this.ask('AUTH', ...(user === undefined ? [] : [user]), password);
+      this.isLoggedIn = true;
     } catch (thrown) {
       const refused = thrown instanceof CommandRefused ? thrown : undefined;
-      if (passwordFrom !== undefined && isReply(refused?.reply, ['no-password'])) return client;
-      client.close();
+      if (passwordFrom !== undefined && isReply(refused?.reply, ['no-password'])) return this;
+      this.close();
       if (passwordFrom === undefined) throw thrown;
       const message = `${errorText(thrown)} (the password came from ${passwordFrom})`;
       throw refused === undefined
@@ -144,7 +149,7 @@ export class RespClient {
     } finally {
       clearTimeout(timer);
     }
-    return client;
+    return this;
   }
 
   /** Connects for a few questions. Neither that nor an answer may take longer than `msMax`. */

@@ -15,6 +15,7 @@ import type {
 import { linkCodeOf } from '../base/refusals/frozen-link.ts';
 import { snapshotterProof } from '../base/snapshotter-login.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
+import { openLink } from './link.ts';
 import { errorOf, passwordOf, type RespAddress, RespClient, textOf, type Arg } from './resp-client.ts';
 
 /** Longest wait for an answer. A publish waits for a majority; a slower node won't answer at all. */
@@ -192,8 +193,7 @@ class Connection {
   }
 
   async ask(args: readonly Arg[]): Promise<RespValue> {
-    if (this.#client?.closed !== false)
-      this.#client = (await this.#bySecret()) ?? (await RespClient.connect(this.#address));
+    if (this.#client?.closed !== false) this.#client = await this.#open();
     const client = this.#client;
     // `close()` was called while connecting: drop the connection; the request fails as if it had broken.
     if (this.#closed) client.close();
@@ -203,13 +203,18 @@ class Connection {
     return reply;
   }
 
+  /** A cluster without a secret is on one machine, and has an alert for that. Release 0.17 takes the secret too. */
+  async #open(): Promise<RespClient> {
+    if (this.#secrets.length === 0) return RespClient.connect(this.#address);
+    return (await this.#bySecret()) ?? (await openLink(this.#address, { secrets: this.#secrets })).client;
+  }
+
   /**
    * Returns undefined if the member takes none of the secrets: it may have no data. The other
    * login then needs a new connection, since a member with too many clients closes this one.
    */
   async #bySecret(): Promise<RespClient | undefined> {
-    if (this.#secrets.length === 0) return undefined;
-    const client = await RespClient.connect({ ...this.#address, user: undefined, password: '' });
+    const { client } = await openLink({ ...this.#address, user: undefined, password: '' }, { secrets: this.#secrets });
     for (const secret of this.#secrets) {
       const challenge = await answerOf(client, LOGIN);
       if (errorOf(challenge) !== undefined) break;

@@ -1,12 +1,31 @@
 // Connects a node to the nodes of other clusters (src/server/links/connection.ts).
+import type { Alert } from '../base/alert.ts';
+import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
+import { type Link, openLink } from '../client/link.ts';
 import { RespClient } from '../client/resp-client.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
+import type { ConfigValues } from '../server/config/directives.ts';
+import { clearLinkAlert } from '../server/links/clear-links.ts';
 import type { Connection, Dial, Arg } from '../server/links/connection.ts';
 import type { NodeTls } from './node-tls.ts';
 
-export function dialWith(tls: Pick<NodeTls, 'identity'> | undefined): Dial {
-  return (address, { isTls, login, connectMsMax, silenceMsMax }) => {
+type Values = Pick<ConfigValues, 'cluster-secret' | 'cluster-secret-previous' | 'node-id'>;
+
+/** Opens this node's links, and raises an alert while one is in clear. */
+export class Dialler {
+  readonly #values: Values;
+  readonly #tls: Pick<NodeTls, 'identity'> | undefined;
+  /** Links in clear; some may have closed since. */
+  #clear: Link[] = [];
+
+  constructor(values: Values, tls: Pick<NodeTls, 'identity'> | undefined) {
+    this.#values = values;
+    this.#tls = tls;
+  }
+
+  readonly dial: Dial = (address, { isTls, login, mayBeOlder = false, connectMsMax, silenceMsMax }) => {
+    const tls = this.#tls;
     if (isTls && tls === undefined)
       throw new OperationalError(
         'CONFIG',
@@ -15,10 +34,24 @@ export function dialWith(tls: Pick<NodeTls, 'identity'> | undefined): Dial {
     const colon = address.lastIndexOf(':');
     const to = { host: address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(address.slice(colon + 1)) };
     const how = { password: '', ...login, tls: isTls ? () => tls!.identity : undefined };
-    const connection = new ClientConnection(address, RespClient.connect({ ...to, ...how }, connectMsMax));
+    const options = { secrets: clusterSecretsOf(this.#values), mayBeOlder, msMax: connectMsMax };
+    const opening = openLink({ ...to, ...how }, options).then((link) => {
+      if (link.whyClear !== undefined) this.#clear = [...this.#openInClear, link];
+      return link;
+    });
+    const connection = new ClientConnection(address, opening);
     connection.limitSilence(silenceMsMax);
     return connection;
   };
+
+  get #openInClear(): Link[] {
+    return this.#clear.filter(({ client }) => !client.closed);
+  }
+
+  ownAlerts(): Alert[] {
+    const [link] = this.#openInClear;
+    return link === undefined ? [] : [clearLinkAlert(this.#values['node-id'], link.client.address, link.whyClear)];
+  }
 }
 
 const failureIn = (thrown: unknown): OperationalError =>
@@ -29,15 +62,20 @@ type Outcome = RespClient | OperationalError;
 class ClientConnection implements Connection {
   readonly address: string;
   localHost = '';
+  isClear = false;
   /** Undefined while connecting. */
   #outcome: Outcome | undefined;
   readonly #early: Array<(outcome: Outcome) => void> = [];
 
-  constructor(address: string, connecting: Promise<RespClient>) {
+  constructor(address: string, opening: Promise<Link>) {
     this.address = address;
-    void connecting.catch(failureIn).then((outcome) => {
+    const opened = ({ client, whyClear }: Link): RespClient => {
+      this.localHost = client.localHost;
+      this.isClear = whyClear !== undefined;
+      return client;
+    };
+    void opening.then(opened, failureIn).then((outcome) => {
       this.#outcome = outcome;
-      if (outcome instanceof RespClient) this.localHost = outcome.localHost;
       for (const use of this.#early.splice(0)) use(outcome);
     });
   }

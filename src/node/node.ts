@@ -64,7 +64,7 @@ import { identityIn } from './cluster-layout.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { logRedisFiles } from './redis-files.ts';
 import { limitAtStartOf, loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
-import { dialWith } from './dial.ts';
+import { Dialler } from './dial.ts';
 import { die } from './die.ts';
 import { DivergenceFiles } from './divergence-files.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
@@ -368,10 +368,11 @@ export class Node {
   #makeServer(config: Config, machine: Machine, ready: ConsensusReady, services: readonly StartService[]): Server {
     const { nodeId, clusterId, members } = ready;
     const isRestored = config.files.names(config.values.dir).includes(RestoreFile.folder);
+    const dialler = new Dialler(config.values, this.#tls);
     return new Server({
       config,
       table: machine.table,
-      services: [...services, (server) => new ChangedLines(server, isRestored)],
+      services: [...services, (server) => new ChangedLines(server, isRestored), () => dialler],
       clock: this.#clock,
       entropy: this.#entropy,
       logger: this.#logger,
@@ -399,7 +400,7 @@ export class Node {
         const password = machine.users.isDefaultSet ? this.#processPassword : undefined;
         void migrate(migration, ownClientAddress(config.values, password)).then(done);
       },
-      dial: dialWith(this.#tls),
+      dial: dialler.dial,
       lookUp: addressesOf,
       spareBytes,
       openSpill: this.#openSpill,

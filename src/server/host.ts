@@ -221,6 +221,7 @@ export interface ServerHost extends ServerApi {
   readonly expiry: Expiry;
   readonly access: ServerApi['access'] & { stalls(session: SessionView, spec: CommandSpec, args: Args): boolean };
   readonly accounts: AccountApi<SessionApi> & {
+    refusedPassword(session: SessionApi, username: string, command: string): void;
     /** Returns whether a login must wait until this node knows the current users. */
     stalls(session: SessionView, args: Args): boolean;
     /** Returns whether the session's command waits for the current users, which may lift its refusal. */

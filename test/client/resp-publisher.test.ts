@@ -219,19 +219,19 @@ test.each([{}, { passwordFrom: 'a file' }])(
   },
 );
 
-/** Returns the commands of one report to a member that answers the login by a secret in this way. */
+/** Returns the logins and the outcome of a publish at a member that cannot encrypt, and answers a login in this way. */
 async function loginsAt(answerLogin: (request: string) => string): Promise<string[]> {
-  const one = await member((request) =>
-    request.includes('SNAPSHOTTERLOGIN') ? answerLogin(request) : request.includes('AUTH') ? '+OK\r\n' : orders(5)(),
-  );
+  const one = await member((request) => {
+    if (request.includes('STARTTLS')) return "-ERR unknown command 'STARTTLS'\r\n";
+    return request.includes('SNAPSHOTTERLOGIN') ? answerLogin(request) : orders(5)();
+  });
   const publisher = new RespPublisher([{ ...one, password: 'p' }], silentLogger, 'n1', ['new', 'old']);
   onTestFinished(() => publisher.close());
-  await expect.poll(() => publisher.report(PROGRESS).catch(String)).toEqual({ snapshotIndexMin: 5 });
-  const names = one.received.map((request) => /AUTH|SNAPSHOTTER\w*/.exec(request)![0]);
-  return names.slice(0, names.indexOf('SNAPSHOTTER'));
+  const outcome = await publisher.publish(SNAPSHOT).catch(String);
+  return [...one.received.flatMap((request) => /AUTH|SNAPSHOTTERLOGIN/.exec(request)?.[0] ?? []), outcome];
 }
 
-test('a snapshotter proves each secret in turn, and sends its password only to a member that takes none', async () => {
+test('a snapshotter proves each secret in turn, and never sends its password in clear', async () => {
   const knowing = (secret: string) => (request: string) =>
     request.startsWith('*2')
       ? '$1\r\nc\r\n'
@@ -239,10 +239,12 @@ test('a snapshotter proves each secret in turn, and sends its password only to a
         ? '+OK\r\n'
         : '-WRONGPASS no\r\n';
   const logins = (count: number): string[] => Array<string>(count).fill('SNAPSHOTTERLOGIN');
-  expect(await loginsAt(knowing('new'))).toEqual(logins(2));
-  expect(await loginsAt(knowing('old'))).toEqual(logins(4));
-  expect(await loginsAt(knowing('another'))).toEqual([...logins(4), 'AUTH']);
-  expect(await loginsAt(() => "-ERR unknown subcommand 'SNAPSHOTTERLOGIN'\r\n")).toEqual([...logins(1), 'AUTH']);
+  expect(await loginsAt(knowing('new'))).toEqual([...logins(2), 'published']);
+  expect(await loginsAt(knowing('old'))).toEqual([...logins(4), 'published']);
+  expect(await loginsAt(knowing('another'))).toEqual([
+    ...logins(4),
+    expect.stringContaining('no password is sent in clear'),
+  ]);
 });
 
 test('a snapshotter that a member has locked out logs in again', async () => {

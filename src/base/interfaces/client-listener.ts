@@ -23,7 +23,10 @@ export interface ClientSocket {
   readonly isUnix: boolean;
   /** True if the client is on this machine (127.0.0.0/8, ::1 or a unix socket), so that protected mode admits it. */
   readonly isLoopback: boolean;
+  /** True if the connection came through a port for TLS. */
   readonly isTls: boolean;
+  /** True for a TCP connection that neither its port nor `encrypt` has encrypted. */
+  readonly isClear?: boolean;
   /** True for the console's connections, which come through no port. */
   readonly isInProcess?: boolean;
   /** Number of the I/O thread that owns the socket, from 1; absent on the engine thread. */
@@ -37,6 +40,11 @@ export interface ClientSocket {
   /** Sends bytes[0, end), which may be reused at once: what the kernel does not take is copied. For short replies. */
   writeShort(bytes: Uint8Array, end: number): void;
   write(buffers: readonly Uint8Array[], done: () => void): void;
+  /**
+   * Replies OK, and goes on in TLS with this pre-shared key. Only for a socket that `isClear`. Closes the connection
+   * instead if more than `inputBytes` have come, or if the handshake fails.
+   */
+  encrypt?(key: Uint8Array, inputBytes: number): void;
   /** Stops reading, so that TCP holds the client back. */
   pause(): void;
   resume(): void;

@@ -10,6 +10,8 @@ export interface Connection {
   readonly address: string;
   /** This machine's address on the connection; known once a reply has come. */
   readonly localHost: string;
+  /** True if the other node has refused to encrypt; known once a reply has come. */
+  readonly isClear?: boolean;
   /** True once the connection has ended, or could not be made. */
   readonly closed: boolean;
   /**
@@ -23,10 +25,12 @@ export interface Connection {
 }
 
 export interface DialOptions {
-  /** With TLS, the node shows its own certificate. */
+  /** With TLS, the node shows its own certificate. Otherwise a shared secret encrypts (src/client/link.ts). */
   readonly isTls: boolean;
   /** Login by AUTH. `passwordFrom` names the password's origin in errors. */
   readonly login?: { readonly user: string | undefined; readonly password: string; readonly passwordFrom: string };
+  /** True if the other node may be of release 0.17, which takes the password only in clear. */
+  readonly mayBeOlder?: boolean;
   /** Longest wait for the connection, and again for the login. */
   readonly connectMsMax: number;
   /** Time without a byte either way that ends the connection; 0: none. */

@@ -237,6 +237,12 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     this.#auditor.record(session, username, { event: 'login', by: 'cluster-secret' });
   }
 
+  /** Notes a wrong proof of a user's password as a failed login. */
+  refusedPassword(session: SessionApi, username: string, command: string): void {
+    this.#note(session, { reason: 'auth', context: 'toplevel', object: command, username });
+    this.#auditor.record(session, username, { event: 'login-failed', by: 'password', reason: 'wrong proof' });
+  }
+
   #byPassword(name: string, password: string): Login | Refusal {
     const user = this.#users.find(name);
     if (user?.accepts(password) === true) return { user, endsMs: Infinity };

@@ -1,4 +1,5 @@
 // Decides which commands are refused before they run or enter the log, with Redis's errors in Redis's order.
+import { STARTTLS } from '../../base/link-keys.ts';
 import { isBelowFloor } from '../../base/machine-version.ts';
 import { hasRedis8Forms } from '../../base/replicated-settings.ts';
 import { denialOf } from '../../commands/acl/denials.ts';
@@ -13,6 +14,7 @@ import { stopsBefore } from '../info/metrics-source.ts';
 import { sizeOf } from '../memory-gate.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
 import type { ConnectionAdmission } from './connection-admission.ts';
+import { startTls } from './link-encryption.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
@@ -43,6 +45,7 @@ export class CommandGate {
   /** Returns the error of a command that must not run. For `Errors.stopping` the session closes instead. */
   refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined {
     const { checks, table } = this.#server;
+    if (spec === undefined && args.is(0, STARTTLS)) return startTls(this.#server, session, args);
     if ((session.modes & SessionMode.guest) !== 0 || spec?.group === 'holdfast') {
       const turnedAway = this.#admission.check(session, spec);
       if (turnedAway !== undefined) return turnedAway;

@@ -10,6 +10,7 @@ import { PackedBytes } from '../../base/held-bytes.ts';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
 import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
 import { descriptorOf, isEncrypted, resetOf, writeDirectly } from '../../platform/direct-write.ts';
+import { acceptByKey } from '../../platform/tls-by-key.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
 /** Buffered bytes above which `drained` follows. */
@@ -27,6 +28,7 @@ const DESCRIPTORS_SPARE = 8;
 const DESCRIPTORS_SCARCE = DESCRIPTORS_KEPT / 2;
 /** Time for a client to read its last reply. Pools notice the close of an idle connection only when they next use it. */
 const LINGER_MS = 500;
+const OK = Buffer.from('+OK\r\n');
 
 class NetSocket implements ClientSocket {
   readonly id: number;
@@ -36,7 +38,13 @@ class NetSocket implements ClientSocket {
   readonly isUnix: boolean;
   readonly isLoopback: boolean;
   readonly isTls: boolean;
-  readonly #socket: Socket;
+  isClear: boolean;
+  /** First error of the connection. */
+  failure: Error | undefined;
+  #socket: Socket;
+  readonly #events: ClientEvents;
+  /** True if short writes may go to the descriptor. */
+  #isDirect: boolean;
   #closing = false;
   /** True if the stream may have buffered output. */
   #streaming = false;
@@ -48,8 +56,9 @@ class NetSocket implements ClientSocket {
   #gathered: PackedBytes | undefined;
 
   /** `scarceFrom`: lowest descriptor to free at once when its connection ends. */
-  constructor(socket: Socket, id: number, unixPath: string | undefined, scarceFrom: number) {
+  constructor(socket: Socket, id: number, unixPath: string | undefined, scarceFrom: number, events: ClientEvents) {
     this.#socket = socket;
+    this.#events = events;
     this.id = id;
     this.isUnix = unixPath !== undefined;
     this.remoteAddr = this.isUnix ? `${unixPath}:0` : formatAddress(socket.remoteAddress, socket.remotePort);
@@ -58,6 +67,39 @@ class NetSocket implements ClientSocket {
     this.isTls = isEncrypted(socket);
     this.fd = descriptorOf(socket);
     this.#endsAtOnce = this.fd >= scarceFrom;
+    this.isClear = !this.isTls && !this.isUnix;
+    this.#isDirect = this.fd >= 0 && !this.isTls;
+    this.#watch();
+  }
+
+  #watch(): void {
+    this.#socket.on('error', (error) => (this.failure ??= error));
+    this.#socket.on('end', () => {
+      if (!this.closing) this.#events.ended(this);
+    });
+    this.#socket.on('drain', () => {
+      if (!this.closing && this.#release()) this.#events.drained(this);
+    });
+  }
+
+  /** Reads a socket that has its own buffers. */
+  readChunks(): void {
+    this.#socket.on('data', (chunk: Buffer) => {
+      if (!this.closing) this.#events.data(this, chunk);
+    });
+  }
+
+  encrypt(key: Uint8Array, inputBytes: number): void {
+    if (this.closing || this.#socket.bytesRead !== inputBytes) return this.destroy();
+    this.writeShort(OK, OK.length);
+    this.isClear = this.#isDirect = false;
+    // The first socket closes with the second, so its `close` event still ends the connection.
+    acceptByKey(this.#socket, key, (secured) => {
+      secured.allowHalfOpen = true;
+      this.#socket = secured;
+      this.#watch();
+      this.readChunks();
+    });
   }
 
   get bufferedBytes(): number {
@@ -83,7 +125,7 @@ class NetSocket implements ClientSocket {
   }
 
   /** Gives the stream the gathered writes. Returns true if it takes more. */
-  release(): boolean {
+  #release(): boolean {
     const blocks = this.#gathered?.take() ?? [];
     this.#gathered = undefined;
     for (const block of blocks) this.#socket.write(block);
@@ -98,7 +140,7 @@ class NetSocket implements ClientSocket {
     const socket = this.#socket;
     this.#streaming = true;
     socket.cork();
-    if (this.#gathered !== undefined) this.release();
+    if (this.#gathered !== undefined) this.#release();
     for (let i = 0; i < buffers.length - 1; i++) socket.write(buffers[i]!);
     socket.write(buffers[buffers.length - 1]!, done);
     socket.uncork();
@@ -106,7 +148,7 @@ class NetSocket implements ClientSocket {
 
   /** Returns true if the stream is empty, and these bytes are too few for a `drained`. */
   #mayBypass(bytes: number): boolean {
-    if (this.fd < 0 || this.isTls || bytes >= WRITE_HIGH_WATER_BYTES) return false;
+    if (!this.#isDirect || bytes >= WRITE_HIGH_WATER_BYTES) return false;
     if (!this.#streaming) return true;
     this.#streaming = this.#socket.writableLength > 0;
     return !this.#streaming;
@@ -130,7 +172,7 @@ class NetSocket implements ClientSocket {
       this.#socket.destroy(reset);
       return;
     }
-    this.release();
+    this.#release();
     // Closing a paused socket with unread bytes would reset the connection, and could lose the last reply.
     this.#socket.resume();
     if (lingers) this.#socket.end(() => setTimeout(() => this.#socket.destroy(), LINGER_MS).unref());
@@ -203,15 +245,12 @@ export class ClientSockets implements Sockets {
 
   /** Takes a connection as a socket, which reads into its own buffers. */
   admit(socket: Socket, unixPath: string | undefined): void {
-    const connection = this.#add(socket, unixPath);
-    socket.on('data', (chunk: Buffer) => {
-      if (!connection.closing) this.#events.data(connection, chunk);
-    });
+    this.#add(socket, unixPath).readChunks();
   }
 
   #add(socket: Socket, unixPath: string | undefined): NetSocket {
     const { nextId, openFilesMax, trouble } = this.#options;
-    const connection = new NetSocket(socket, nextId(), unixPath, openFilesMax - DESCRIPTORS_SCARCE);
+    const connection = new NetSocket(socket, nextId(), unixPath, openFilesMax - DESCRIPTORS_SCARCE, this.#events);
     if (!connection.isUnix) {
       socket.setNoDelay(true);
       if (this.keepAliveSeconds > 0) keepAlive(socket, this.keepAliveSeconds);
@@ -222,17 +261,9 @@ export class ClientSockets implements Sockets {
           'ulimit -n or lower maxclients',
       );
     }
-    let failure: Error | undefined;
-    socket.on('error', (error) => (failure ??= error));
-    socket.on('end', () => {
-      if (!connection.closing) this.#events.ended(connection);
-    });
-    socket.on('drain', () => {
-      if (!connection.closing && connection.release()) this.#events.drained(connection);
-    });
     socket.on('close', () => {
       this.#sockets.delete(socket);
-      this.#events.closed(connection, failure);
+      this.#events.closed(connection, connection.failure);
       if (this.#sockets.size === 0) for (const resolve of this.#whenEmpty.splice(0)) resolve();
     });
     this.#sockets.add(socket);

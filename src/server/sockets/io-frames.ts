@@ -25,6 +25,8 @@ export const Order = {
   end: 5,
   destroy: 6,
   linger: 7,
+  /** Calls ClientSocket.encrypt. Bytes: `inputBytes` as a double, then the key. */
+  encrypt: 8,
 } as const;
 
 export interface SocketFacts {

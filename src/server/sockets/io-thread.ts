@@ -153,6 +153,11 @@ export class IoThread implements ClientEvents {
         return socket.end(true);
       case Order.destroy:
         return socket.destroy();
+      case Order.encrypt: {
+        const bytes = Buffer.alloc(this.#orders.end - this.#orders.start);
+        this.#orders.copyTo(bytes);
+        return socket.encrypt?.(bytes.subarray(Float64Array.BYTES_PER_ELEMENT), bytes.readDoubleLE());
+      }
     }
   }
 

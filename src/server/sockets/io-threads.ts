@@ -333,6 +333,7 @@ class ThreadSocket implements ClientSocket {
   readonly isUnix: boolean;
   readonly isLoopback: boolean;
   readonly isTls = false;
+  isClear: boolean;
   readonly ioThread: number;
   closing = false;
   readonly #thread: Thread;
@@ -351,6 +352,8 @@ class ThreadSocket implements ClientSocket {
   #wasFull = false;
   /** Orders (Order) that the thread does not have yet. */
   #orders: number[] = [];
+  /** Bytes of Order.encrypt. */
+  #encryption: Uint8Array = NO_BYTES;
 
   constructor(
     thread: Thread,
@@ -368,6 +371,7 @@ class ThreadSocket implements ClientSocket {
     this.localAddr = localAddr;
     this.fd = fd;
     this.isUnix = isUnix;
+    this.isClear = !isUnix;
     this.isLoopback = isLoopback;
   }
 
@@ -431,7 +435,9 @@ class ThreadSocket implements ClientSocket {
   push(): void {
     while (this.#orders.length > 0) {
       const order = this.#orders[0]!;
-      if ((order === Order.end && !this.#giveParts()) || !this.#thread.order(this, order, NO_BYTES, 0, 0)) return;
+      const bytes = order === Order.encrypt ? this.#encryption : NO_BYTES;
+      if ((order === Order.end && !this.#giveParts()) || !this.#thread.order(this, order, bytes, 0, bytes.length))
+        return;
       this.#orders.shift();
     }
     this.#giveParts();
@@ -475,6 +481,14 @@ class ThreadSocket implements ClientSocket {
     }
     this.#wasFull = false;
     if (!this.closing) this.#thread.drained(this);
+  }
+
+  encrypt(key: Uint8Array, inputBytes: number): void {
+    const count = Buffer.alloc(Float64Array.BYTES_PER_ELEMENT);
+    count.writeDoubleLE(inputBytes);
+    this.#encryption = Buffer.concat([count, key]);
+    this.isClear = false;
+    this.#order(Order.encrypt);
   }
 
   pause(): void {

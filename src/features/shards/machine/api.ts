@@ -9,7 +9,7 @@ export interface OtherShardsApi {
   readonly logins: {
     challenge(session: object): string;
     /** Returns the server's answer, or undefined if the proof is wrong. */
-    verify(session: object, nonce: string, proof: string): string | undefined;
+    verify(session: object, nonce: string, proof: string): TextOrError;
   };
   /** Answers HOLDFAST SHARDASK. */
   answer(topic: string, args: readonly Buffer[], session: number, done: Done): void;

@@ -36,9 +36,9 @@ function logIn({ args, reply, server, session }: CommandContext): void {
   if (args.count === 2) return reply.bulkText(logins.challenge(session));
   if (args.count !== 4) return reply.error(wrongArity('holdfast|shardlogin'));
   const answer = logins.verify(session, args.latin1(2), args.latin1(3));
-  server.accounts.logInLink(session, answer !== undefined);
-  if (answer === undefined) reply.error('WRONGPASS the shards do not have the same cluster-secret');
-  else reply.bulkText(answer);
+  server.accounts.logInLink(session, typeof answer === 'string');
+  if (typeof answer === 'string') reply.bulkText(answer);
+  else reply.error(answer.error);
 }
 
 function replyLater({ session }: CommandContext, start: (done: (answer: TextOrError) => void) => void): void {

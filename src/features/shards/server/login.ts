@@ -4,7 +4,10 @@
 //   HOLDFAST SHARDLOGIN                  → the server's nonce
 //   HOLDFAST SHARDLOGIN <nonce> <proof>  → "<server's shard> <proof>"
 //
-// What must hold: the secret is never sent, a nonce counts once, and the server proves nothing before the client has.
+// What must hold:
+// - The secret is never sent, a nonce counts once, and the server proves nothing before the client has.
+// - Two nodes that can encrypt never talk in clear, whatever an attacker between them answers to STARTTLS. A client
+//   that has fallen back to clear says so in its nonce, which its proof covers. Only release 0.17 accepts that.
 import { afterRefusal, type ClusterSecrets } from '../../../base/cluster-secrets.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { type Entropy, randomHex } from '../../../base/interfaces/entropy.ts';
@@ -12,9 +15,13 @@ import type { Job } from '../../../base/job.ts';
 import { hmacHex, sha256Hex } from '../../../base/sha.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { Connection } from '../../../server/links/connection.ts';
+import type { TextOrError } from '../machine/api.ts';
 import { askNow, bulkTextOf } from './replies.ts';
 
 const NONCE_DIGITS = 32;
+const FALLEN_BACK = 'clear-';
+const WRONG_PROOF = { error: 'WRONGPASS the shards do not have the same cluster-secret' };
+const DOWNGRADED = { error: 'ERR both shards can encrypt, but something between them has prevented it' };
 
 const proofOf = (secret: string, ...parts: readonly string[]): string =>
   hmacHex(secret, ['holdfast shard', ...parts].join('\n'));
@@ -41,15 +48,16 @@ export class ShardLogins {
     return nonce;
   }
 
-  /** Returns the server's answer, or undefined if the proof is wrong. */
-  verify(session: object, nonce: string, proof: string): string | undefined {
+  /** Returns the server's answer, or the error if the login is refused. */
+  verify(session: object, nonce: string, proof: string): TextOrError {
     const challenge = this.#challenges.get(session);
     this.#challenges.delete(session);
-    if (challenge === undefined) return undefined;
+    if (challenge === undefined) return WRONG_PROOF;
     const secret = this.#secrets.find(
       (one) => one !== undefined && isSame(proof, proofOf(one, 'client', challenge, nonce)),
     );
-    if (secret === undefined) return undefined;
+    if (secret === undefined) return WRONG_PROOF;
+    if (nonce.startsWith(FALLEN_BACK)) return DOWNGRADED;
     if (secret !== this.#secrets[0]) this.#byPreviousSecret.add(session);
     return `${this.#shard} ${proofOf(secret, 'server', challenge, nonce, this.#shard)}`;
   }
@@ -65,7 +73,7 @@ export class ShardLogins {
     const ask = (...args: readonly string[]): Job<RespValue> => askNow(connection, ['HOLDFAST', 'SHARDLOGIN', ...args]);
     const [secret] = secrets;
     const challenge = bulkTextOf(yield* ask(), address);
-    const nonce = randomHex(this.#entropy, NONCE_DIGITS);
+    const nonce = (connection.isClear === true ? FALLEN_BACK : '') + randomHex(this.#entropy, NONCE_DIGITS);
     const reply = yield* ask(nonce, proofOf(secret, 'client', challenge, nonce));
     const fallback = reply.kind === 'error' && reply.text.startsWith('WRONGPASS') ? afterRefusal(secrets) : undefined;
     if (fallback !== undefined) return yield* this.logIn(connection, fallback);

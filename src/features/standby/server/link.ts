@@ -50,19 +50,18 @@ type Outcome = 'ended' | 'lacks-changes';
 
 /** Replicates from the primary until something changes. `first` picks the address to begin with. */
 export function* replicateFromPrimary(server: Host, primary: OtherCluster, first: number): Job {
-  const { addresses, isTls } = primary;
-  const { options } = server;
+  const { addresses } = primary;
   const inTurn = addresses.map((_, i) => addresses[(first + i) % addresses.length]!);
   let lacking: string | undefined;
   try {
-    yield* withAnyNode(options, inTurn, isTls, function* (remote): Job {
+    yield* withAnyNode(server, inTurn, primary, function* (remote): Job {
       if ((yield* new Visit(server, remote).run(false)) === 'ended') return;
       lacking ??= remote.address;
       throw new OperationalError('PEER', `${remote.address} lacks the changes`);
     });
   } catch (thrown) {
     if (lacking === undefined) throw thrown;
-    yield* withNode(options, lacking, isTls, (remote) => new Visit(server, remote).run(true));
+    yield* withNode(server, lacking, primary, (remote) => new Visit(server, remote).run(true));
   }
 }
 
@@ -249,7 +248,9 @@ class Visit implements CopyLink {
   /** Takes over from a primary that has yielded, or turns to the cluster that does. */
   #succeed(handover: Handover): Job {
     const isChosen = handover.to.id === this.#server.options.clusterId;
-    return this.step(isChosen ? { kind: 'takeover', handover } : { kind: 'primary', primary: handover.to });
+    // The successor has at least the version of its former primary, but may have less than this cluster.
+    const primary = { ...handover.to, machineVersion: this.primary.machineVersion };
+    return this.step(isChosen ? { kind: 'takeover', handover } : { kind: 'primary', primary });
   }
 
   *apply(pages: readonly PulledPage[]): Job {

@@ -2,16 +2,23 @@
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
-import type { ServerOptions } from '../../../server/host.ts';
+import type { ServerHost } from '../../../server/host.ts';
+import { ENCRYPTS_SINCE } from '../../../server/links/clear-links.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import type { PulledPage } from '../machine/api.ts';
-import { type StandbyReport, isStandbyReport, isPageHead } from '../machine/state.ts';
+import { type StandbyReport, isStandbyReport, isPageHead, type OtherCluster } from '../machine/state.ts';
 
 const CONNECT_MS_MAX = 3000;
 /** Longest time without a byte. A link asks many times a second, and a node answers within a few elections. */
 const SILENCE_MS_MAX = 15_000;
 
-type Dialler = Pick<ServerOptions, 'config' | 'dial'>;
+type Dialler = Pick<ServerHost, 'engine' | 'options'>;
+
+/**
+ * Facts about the other cluster that decide how its link is protected. A cluster whose version is not known has been a
+ * standby of this one, and so has at least its version.
+ */
+export type LinkFacts = Pick<OtherCluster, 'isTls' | 'machineVersion'>;
 
 /** Lets the other node be silent this much longer than usual, from now on. */
 export const allowSilence = (remote: Connection, moreMs: number): void =>
@@ -19,15 +26,22 @@ export const allowSilence = (remote: Connection, moreMs: number): void =>
 
 /** Connects and logs in for the time of `use`. */
 export function* withNode<Result>(
-  { config, dial }: Dialler,
+  { engine, options: { config, dial } }: Dialler,
   address: string,
-  isTls: boolean,
+  { isTls, machineVersion = engine.machine.version }: LinkFacts,
   use: (remote: Connection) => Job<Result>,
 ): Job<Result> {
   if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
   const { 'standby-user': user, 'standby-password': password } = config.values;
   const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive standby-password' };
-  const remote = dial(address, { isTls, login, connectMsMax: CONNECT_MS_MAX, silenceMsMax: SILENCE_MS_MAX });
+  const mayBeOlder = machineVersion < ENCRYPTS_SINCE;
+  const remote = dial(address, {
+    isTls,
+    login,
+    mayBeOlder,
+    connectMsMax: CONNECT_MS_MAX,
+    silenceMsMax: SILENCE_MS_MAX,
+  });
   try {
     return yield* use(remote);
   } finally {
@@ -37,15 +51,15 @@ export function* withNode<Result>(
 
 /** Returns the result at the first address that gives one. Throws the errors of all. */
 export function* withAnyNode<Result>(
-  options: Dialler,
+  server: Dialler,
   addresses: readonly string[],
-  isTls: boolean,
+  facts: LinkFacts,
   use: (remote: Connection) => Job<Result>,
 ): Job<Result> {
   const problems: string[] = [];
   for (const address of addresses) {
     try {
-      return yield* withNode(options, address, isTls, use);
+      return yield* withNode(server, address, facts, use);
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
       problems.push(thrown.message);

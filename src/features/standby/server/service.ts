@@ -28,6 +28,7 @@ export function start(server: ServerHost): Service {
     applied: () => standbyServer.reconcile(),
     tick: (nowMs) => standbyServer.cron(nowMs),
     stop: () => standbyServer.stop(),
+    ownAlerts: () => standbyServer.ownAlerts(),
     whyNotReady: () => (clusterRole.isCopying ? 'this cluster is loading a copy of its primary' : undefined),
     info: [
       {

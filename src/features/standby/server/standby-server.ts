@@ -3,14 +3,17 @@
 //
 // What must hold: after its start, a node of a primary takes no write until it has asked the standbys whether one of
 // them has taken over, or has tried for ASK_MS_MAX.
+import type { Alert } from '../../../base/alert.ts';
 import { addressOf } from '../../../base/endpoint.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
+import { MACHINE_VERSION_FLOOR } from '../../../base/machine-version.ts';
 import type { CommandSpec } from '../../../commands/spec.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { failureOf, firstResult, LeaderJobs, sleep, Task } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
 import type { CommandCheck } from '../../../server/service.ts';
+import { clearLinkAlert } from '../../../server/links/clear-links.ts';
 import type { SessionView } from '../../../server/sessions/session-view.ts';
 import { LINEARIZABLE } from '../../../server/sessions/waiting-reads.ts';
 import type { StandbyApi, StandbyRequest, OfferedPage, PullRequest } from '../machine/api.ts';
@@ -62,6 +65,8 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   readonly #jobs: readonly LeaderJobs[];
   /** Machine version in the first report to each session: the one that a standby has checked. */
   readonly #checkedVersions = new WeakMap<object, number>();
+  /** Last session that has pulled changes in clear. */
+  #clearReader: SessionView | undefined;
   #attempts = 0;
   /** Progress of the question to the standbys after the start. */
   #asking: 'not-yet' | 'now' | 'over' = 'not-yet';
@@ -180,12 +185,15 @@ export class StandbyServer implements CommandCheck, StandbyApi {
       namesake ??= report.shard?.others.find(({ name }) => name === own?.name)?.addresses;
       return this.#checkPrimary(address, report, mayDelete);
     };
-    function* at(tried: readonly string[], learns: boolean): Job<OtherCluster> {
-      const id = yield* withAnyNode(server.options, tried, isTls, function* (remote): Job<string> {
-        return check(remote.address, yield* reportOf(remote));
+    // Nothing is known of a new primary, so it may be of the previous release.
+    const known = mayDelete ? undefined : this.#primary?.machineVersion;
+    const facts = { isTls, machineVersion: known ?? MACHINE_VERSION_FLOOR };
+    const at = (tried: readonly string[], learns: boolean): Job<OtherCluster> =>
+      withAnyNode(server, tried, facts, function* (remote): Job<OtherCluster> {
+        const report = yield* reportOf(remote);
+        const [id, machineVersion] = [check(remote.address, report), report.machineVersion];
+        return { id, addresses: tried, isTls, learns, machineVersion, ...(own && { isShard: true }) };
       });
-      return { id, addresses: tried, isTls, learns, ...(own && { isShard: true }) };
-    }
     try {
       return yield* at(addresses, addresses.length === 1);
     } catch (thrown) {
@@ -235,7 +243,15 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     // A standby of the previous release would fail at the first command that it lacks, and lose its position.
     if (checked !== undefined && checked !== engine.machine.version)
       return `ERR this cluster has moved to machine version ${engine.machine.version}: connect again`;
+    if (asker?.socket.isClear === true) this.#clearReader = asker;
     return this.source.pull(session, request, nowMs);
+  }
+
+  /** Returns the alert for a standby that reads in clear. One of release 0.17 raises none itself. */
+  ownAlerts(): Alert[] {
+    if (this.#clearReader?.closing !== false) return [];
+    const { host } = addressOf(this.#clearReader.socket.remoteAddr);
+    return [clearLinkAlert(this.#server.options.config.values['node-id'], `a standby on ${host}`)];
   }
 
   // --- The leader's jobs
@@ -263,7 +279,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     if (fencing === undefined) return;
     const server = this.#server;
     const { id, addresses, isTls } = fencing.cluster;
-    yield* withAnyNode(server.options, addresses, isTls, function* (remote): Job {
+    yield* withAnyNode(server, addresses, fencing.cluster, function* (remote): Job {
       remote.limitSilence(FENCE_SILENCE_MS_MAX);
       yield* reportOf(remote, id);
       const own = clusterArgs(ownCluster(server, remote.localHost, isTls));
@@ -278,7 +294,7 @@ export class StandbyServer implements CommandCheck, StandbyApi {
     const { leaving } = this.#state;
     if (leaving === undefined) return;
     const { options } = this.#server;
-    yield* withAnyNode(options, leaving.addresses, leaving.isTls, function* (remote): Job {
+    yield* withAnyNode(this.#server, leaving.addresses, leaving, function* (remote): Job {
       const { role } = (yield* reportOf(remote, leaving.id)).state;
       if (role.kind === 'primary' && role.followers.some(({ id }) => id === options.clusterId))
         yield* send(remote, ['LINK', 'FORGET', options.clusterId]);
@@ -331,8 +347,8 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   *#giveWay(standbys: readonly OtherCluster[]): Job {
     const server = this.#server;
     const { options } = server;
-    const asked = standbys.map(({ id, addresses, isTls }) => {
-      const questions = addresses.map((address) => withNode(options, address, isTls, (remote) => reportOf(remote, id)));
+    const asked = standbys.map(({ id, addresses, ...facts }) => {
+      const questions = addresses.map((address) => withNode(server, address, facts, (remote) => reportOf(remote, id)));
       return firstResult(server, questions, ASK_MS_MAX);
     });
     for (const [i, standby] of standbys.entries()) {
