@@ -30,6 +30,8 @@ export interface BackupPoint {
   readonly digest: string;
   /** Later settings that the first founder has found. The others take these, since the store may change meanwhile. */
   readonly protection?: BackupProtection | undefined;
+  /** True if later changes of users are part of the state. They may not fit into an answer, so it is not restored twice. */
+  readonly hasLaterUsers?: boolean;
 }
 
 /** Decision to begin a cluster. Every founder keeps it in its directory, and passes it on to those that are late. */
@@ -43,7 +45,7 @@ export interface Founding {
   readonly isCopy?: boolean;
   /** Name of the founder that made the decision; by default the first one with data. */
   readonly by?: string;
-  /** True if only that founder has the state at `backup`, from its old directory. The others fetch it from there. */
+  /** True if only that founder has the state at `backup`: from its old directory, or with later users. The others fetch it. */
   readonly isFromSurvivor?: boolean;
 }
 

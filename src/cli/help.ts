@@ -58,11 +58,12 @@ empty, and the object store has no backup of it. Otherwise it waits, and says wh
   --cluster-name NAME   the name of its backups in the object store
   --restore-if-empty yes
                         if all members are empty, restore the newest backup with this cluster-name. Later writes are lost
-  --restore-to-moment ID MOMENT [ignore-checkpoints]
+  --restore-to-moment ID MOMENT [users-of-moment] [ignore-checkpoints]
                         replace the cluster ID by its backup of a time or a log index, once all founders have this setting
-  --restore-from-survivor ID NAME [MOMENT] [ignore-checkpoints]
+  --restore-from-survivor ID NAME [MOMENT] [users-of-moment] [ignore-checkpoints]
                         replace it likewise by the data of the member NAME, if the others are lost. With
-                        ignore-checkpoints, both go past checkpoints that the replay does not match, and log them
+                        ignore-checkpoints, both go past checkpoints that the replay does not match, and log them.
+                        With users-of-moment, they bring back the logins that were revoked since
   --replaces-cluster ID the cluster ID is gone for good, and this one takes its place. Needed after holdfast restore,
                         for --restore-to-moment without its directories, and for a backup without a name
 
@@ -243,6 +244,9 @@ ${STORE}`,
   --nodes N             how many nodes the new cluster has, 1 to 7, or their names: n1,n3,n4 (the old members,
                         or 3 if the backup does not name them)
   --dry-run             only print what would be done
+  --users-of-moment yes take exactly the users of MOMENT, with the logins that were revoked since
+  --password-file FILE  a password that was set since MOMENT and is to stay valid, as requirepass in STORE's FILE does;
+                        or --askpass
 ${IGNORE_CHECKPOINTS}
 ${MEMORY}
 ${TIER}

@@ -1,25 +1,40 @@
 // Runs `holdfast restore`: makes the data directories of a new cluster that continues from a past state of another one,
 // or from what a node has left.
 import path from 'node:path';
-import type { BackupProtection } from '../base/backup-policy.ts';
 import type { ConfigurationAt } from '../base/configuration.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
 import type { Machine } from '../engine/machine/machine.ts';
 import { membersIn } from '../node/cluster-layout.ts';
+import { knownLogins } from '../node/known-logins.ts';
 import { chooseStore, type StoreChoice } from '../node/store-options.ts';
 import { openSurvivingNode } from '../node/surviving-node.ts';
 import { takeFlag, takeOption } from '../platform/options.ts';
 import { type ProgressLine, restoreLines, sizeText, timeText, warningsTo } from '../platform/terminal.ts';
 import { keysOf } from '../snapshots/format/machine-facts.ts';
 import type { RestoredMember } from '../snapshots/format/restore-files.ts';
-import { laterProtection } from '../snapshots/restore/later-protection.ts';
-import { beginNewCluster, END, type Restored, type RestorePlan } from '../snapshots/restore/restore.ts';
+import { laterDecisions } from '../snapshots/restore/later-history.ts';
+import {
+  beginNewCluster,
+  END,
+  type LaterDecisions,
+  type Restored,
+  type RestorePlan,
+} from '../snapshots/restore/restore.ts';
+import type { UsersWish } from '../snapshots/restore/restored-users.ts';
 import type { Survived } from '../snapshots/restore/survivor.ts';
 import { takeMemoryAndTier } from './memory-guard.ts';
 import { parseMoment } from './moment.ts';
+import { takeSecret } from './password.ts';
 import { assertEmpty, RestoredDirectories } from './restored-directories.ts';
-import { type CopyOrder, type Progress, SecondCopy, surveyOf, takeIgnoreCheckpoints } from './second-copy.ts';
+import {
+  type CopyOrder,
+  type Progress,
+  SecondCopy,
+  surveyOf,
+  takeAnswer,
+  takeIgnoreCheckpoints,
+} from './second-copy.ts';
 
 const NODES_MAX = 7;
 const NODES_DEFAULT = 3;
@@ -34,6 +49,9 @@ export interface Order {
   readonly nodes: number | readonly string[] | undefined;
   readonly dryRun: boolean;
   readonly copy: Pick<CopyOrder, 'bytesMax' | 'tierDir' | 'ignoresCheckpoints'>;
+  readonly hasUsersOfMoment: boolean;
+  /** Password that the operator knows to be a present one. */
+  readonly password: string | undefined;
 }
 
 export interface Beginning {
@@ -42,14 +60,14 @@ export interface Beginning {
   readonly clusterId: string;
   /** Members of the old cluster, if known. */
   readonly members: readonly RestoredMember[] | undefined;
-  readonly protection: BackupProtection;
+  readonly later: LaterDecisions;
 }
 
 /** `shards`: all shards of the moment that is restored, if a backup names them. */
 export async function restore(args: readonly string[], shards?: readonly string[]): Promise<void> {
   const rest = [...args];
   const node = takeOption(rest, 'from-node');
-  const order = takeOrder(rest, node !== undefined);
+  const order = await takeOrder(rest, node !== undefined);
   const { line, out, events } = restoreLines();
   const beginning =
     node === undefined
@@ -66,15 +84,15 @@ export async function restore(args: readonly string[], shards?: readonly string[
 
 /** Writes the directories of the new cluster, which no node takes before `finish`. */
 export function directoriesFor(
-  { machine, clusterId, members, protection }: Beginning,
+  { machine, clusterId, members, later }: Beginning,
   order: Pick<Order, 'dir' | 'nodes'>,
   shards: readonly string[] | undefined,
   line: ProgressLine,
 ): RestoredDirectories {
-  beginNewCluster(machine, { names: shards, of: clusterId }, protection);
+  beginNewCluster(machine, { names: shards, of: clusterId }, later);
   return new RestoredDirectories(
     machine,
-    { predecessor: clusterId, members: newMembers(order, members), protection },
+    { predecessor: clusterId, members: newMembers(order, members), protection: later.protection },
     order.dir,
     line,
   );
@@ -103,16 +121,19 @@ function oldMembers(
     .map(({ name, host, peerPort, clientPort }) => ({ name, host, peerPort, clientPort }));
 }
 
+const usersWish = ({ hasUsersOfMoment, password }: Order, values: StoreChoice['values']): UsersWish => ({
+  hasUsersOfMoment,
+  logins: knownLogins(values, password),
+  timeText,
+});
+
 type Out = (text: string) => void;
 
 /** Returns undefined after a dry run. */
-async function ofStore(
-  args: string[],
-  { target = END, dir, dryRun, copy }: Order,
-  progress: Progress,
-  out: Out,
-): Promise<Beginning | undefined> {
-  const { store, openPlain, clusterId, members } = await chooseStore(args);
+async function ofStore(args: string[], order: Order, progress: Progress, out: Out): Promise<Beginning | undefined> {
+  const { target = END, dir, dryRun } = order;
+  const backup = await chooseStore(args);
+  const { store, clusterId } = backup;
   try {
     out(`cluster ${clusterId} in ${store.location}`);
     if (dryRun) {
@@ -120,28 +141,39 @@ async function ofStore(
       return undefined;
     }
     assertEmpty(dir);
-    return await ofBackup({ store, openPlain, clusterId, members }, target, copy, progress, out);
+    return await ofBackup(backup, target, order, progress, out);
   } finally {
     store.close();
   }
 }
 
 export async function ofBackup(
-  { store, openPlain, clusterId, members }: Pick<StoreChoice, 'store' | 'openPlain' | 'clusterId' | 'members'>,
+  {
+    store,
+    openPlain,
+    clusterId,
+    members,
+    values,
+  }: Pick<StoreChoice, 'store' | 'openPlain' | 'clusterId' | 'members' | 'values'>,
   target: Moment,
-  copy: Order['copy'],
+  order: Order,
   progress: Progress,
   out: Out,
 ): Promise<Beginning> {
   const logger = warningsTo(out);
-  const restored = await new SecondCopy({ ...copy, logger, progress }).fromStore({ store, clusterId }, target);
+  const restored = await new SecondCopy({ ...order.copy, logger, progress }).fromStore({ store, clusterId }, target);
   out(planText(restored.plan));
   out(accountText(restored));
   return {
     machine: restored.machine,
     clusterId,
     members: oldMembers(await restored.members(), members),
-    protection: await laterProtection(restored.machine, { store, openPlain, clusterId }, logger),
+    later: await laterDecisions(
+      restored.machine,
+      { store, openPlain, clusterId, catalog: restored.catalog() },
+      usersWish(order, values),
+      logger,
+    ),
   };
 }
 
@@ -149,10 +181,11 @@ export async function ofBackup(
 async function ofNode(
   nodeDir: string,
   args: string[],
-  { target, dir, dryRun, copy }: Order,
+  order: Order,
   progress: Progress,
   out: Out,
 ): Promise<Beginning | undefined> {
+  const { target, dir, dryRun, copy } = order;
   const logger = warningsTo(out);
   const node = await openSurvivingNode(nodeDir, args, logger);
   try {
@@ -171,7 +204,12 @@ async function ofNode(
       machine: survived.machine,
       clusterId,
       members: oldMembers(await survived.members(), membersIn(node.identity)),
-      protection: await laterProtection(survived.machine, { ...node, clusterId }, logger),
+      later: await laterDecisions(
+        survived.machine,
+        { ...node, clusterId, catalog: survived.catalog() },
+        usersWish(order, node.values),
+        logger,
+      ),
     };
   } finally {
     node.close();
@@ -179,7 +217,7 @@ async function ofNode(
 }
 
 /** `isAll`: everything is restored if no moment is given. */
-export function takeOrder(args: string[], isAll: boolean): Order {
+export async function takeOrder(args: string[], isAll: boolean): Promise<Order> {
   const at = takeOption(args, 'at');
   const target = at === undefined ? undefined : parseMoment('at', at, Date.now());
   const dryRun = takeFlag(args, 'dry-run');
@@ -191,7 +229,10 @@ export function takeOrder(args: string[], isAll: boolean): Order {
     );
   if (dir === undefined && !dryRun) throw wrong('restore needs --dir NEW, a directory that does not exist yet');
   const copy = { ...takeMemoryAndTier(args), ignoresCheckpoints: takeIgnoreCheckpoints(args) };
-  return { target, dir: path.resolve(dir ?? '.'), nodes, dryRun, copy };
+  const hasUsersOfMoment = takeAnswer(args, 'users-of-moment');
+  const secret = await takeSecret(args, '');
+  const password = typeof secret === 'function' ? secret() : secret;
+  return { target, dir: path.resolve(dir ?? '.'), nodes, dryRun, copy, hasUsersOfMoment, password };
 }
 
 function nodesOf(text: string | undefined): Order['nodes'] {

@@ -16,7 +16,7 @@ import type { SurvivingNode } from '../node/surviving-node.ts';
 import { takeOption } from '../platform/options.ts';
 import { lowerPriority } from '../platform/priority.ts';
 import { timeText } from '../platform/terminal.ts';
-import type { StoredSegment } from '../snapshots/archive/catalog.ts';
+import type { Catalog, StoredSegment } from '../snapshots/archive/catalog.ts';
 import type { SoundSnapshot } from '../snapshots/archive/stored-snapshot.ts';
 import { finished } from '../snapshots/restore/promised-jobs.ts';
 import { ReplayReport } from '../snapshots/restore/replay.ts';
@@ -42,9 +42,11 @@ export interface CopyOrder extends MemoryOrder {
   readonly progress: Progress;
 }
 
-interface WithMembers {
+interface WithHistory {
   /** Reads the members at the end of the log; undefined: the log names none. */
   readonly members: () => Promise<ConfigurationAt | undefined>;
+  /** Returns the newest listing of the backup, if there is one. */
+  readonly catalog: () => Catalog | undefined;
 }
 
 /** Copy that its caller moves on, one segment at a time. */
@@ -54,13 +56,15 @@ export interface IncrementalCopy {
   apply(segment: StoredSegment, lastIndex: number): Promise<void>;
 }
 
-/** Takes `--ignore-checkpoints yes` or `no` out of the arguments. */
-export function takeIgnoreCheckpoints(args: string[]): boolean {
-  const answer = takeOption(args, 'ignore-checkpoints') ?? 'no';
+/** Takes an option with `yes` or `no` out of the arguments. */
+export function takeAnswer(args: string[], option: string): boolean {
+  const answer = takeOption(args, option) ?? 'no';
   if (answer !== 'yes' && answer !== 'no')
-    throw new OperationalError('CONFIG', `command line: --ignore-checkpoints must be yes or no, not '${answer}'`);
+    throw new OperationalError('CONFIG', `command line: --${option} must be yes or no, not '${answer}'`);
   return answer === 'yes';
 }
+
+export const takeIgnoreCheckpoints = (args: string[]): boolean => takeAnswer(args, 'ignore-checkpoints');
 
 /** Returns the questions about a backup that load no data. */
 export const surveyOf = ({ store, clusterId }: Backup, logger: Logger): Pick<Restore, 'plan' | 'hasArchived'> =>
@@ -80,7 +84,7 @@ export class SecondCopy {
     lowerPriority();
   }
 
-  fromStore(backup: Backup, target: Moment): Promise<Restored & WithMembers> {
+  fromStore(backup: Backup, target: Moment): Promise<Restored & WithHistory> {
     return this.#unlessRefused(async () => {
       const restoring = this.#restoreOf(backup);
       const restored = await restoring.run(target, {
@@ -88,7 +92,7 @@ export class SecondCopy {
         planned: ({ snapshot }) => this.#admit(storedBytesOf(snapshot)),
       });
       this.#report.warnOfIgnored();
-      return { ...restored, members: () => restoring.members(restored.machine) };
+      return { ...restored, members: () => restoring.members(restored.machine), catalog: () => restoring.catalog };
     });
   }
 
@@ -96,7 +100,7 @@ export class SecondCopy {
   fromNode(
     { identity: { clusterId }, log, seeds, store }: SurvivingNode,
     target: Moment | undefined,
-  ): Promise<Survived & WithMembers> {
+  ): Promise<Survived & WithHistory> {
     return this.#unlessRefused(async () => {
       const { observer } = this.#order;
       const archive = store && this.#restoreOf({ store, clusterId });
@@ -106,7 +110,7 @@ export class SecondCopy {
       this.#admit(0);
       const survived = await survivor.run(target, this.#events);
       this.#report.warnOfIgnored();
-      return { ...survived, members: () => survivor.members(survived.machine) };
+      return { ...survived, members: () => survivor.members(survived.machine), catalog: () => archive?.catalog };
     });
   }
 

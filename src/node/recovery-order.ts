@@ -9,6 +9,8 @@ import { identityIn } from './cluster-layout.ts';
 
 const MOMENT = 'a time with its zone, such as 2026-01-31T12:00:00Z, or a log entry';
 const IGNORE_CHECKPOINTS = 'ignore-checkpoints';
+const USERS_OF_MOMENT = 'users-of-moment';
+const CHOICES: readonly string[] = [USERS_OF_MOMENT, IGNORE_CHECKPOINTS];
 export const CLUSTER_ID = /^[A-Za-z0-9_-]{1,64}$/;
 
 const momentText = (moment: Moment): string =>
@@ -31,20 +33,25 @@ export function recoveryOrderOf(values: Readonly<ConfigValues>): RecoveryOrder |
     throw wrong(
       'restore-to-moment is set too; set only one. The line for a new recovery replaces the line of the earlier one: remove that',
     );
-  const lastArg = rest.at(-1) === IGNORE_CHECKPOINTS ? rest.pop() : undefined;
+  const given = rest.splice(rest.findLastIndex((arg) => !CHOICES.includes(arg)) + 1);
+  const choices = CHOICES.filter((choice) => given.includes(choice));
   const survivor = isFromSurvivor ? rest.shift() : undefined;
   // A time ago is no moment here: it would be another one at each start, and on each node.
   const moment = rest.length === 1 ? fixedMomentOf(rest[0]!) : undefined;
   if (!CLUSTER_ID.test(clusterId) || (moment === undefined && (survivor === undefined || rest.length > 0)))
     throw wrong(
       `expected the cluster's id, ${isFromSurvivor ? 'the name of a member, and optionally' : 'and then'} ${MOMENT}; ` +
-        `${IGNORE_CHECKPOINTS} may follow as the last word`,
+        `${USERS_OF_MOMENT} and ${IGNORE_CHECKPOINTS} may follow`,
     );
   if (!isFromSurvivor && values['object-store'] === '')
     throw wrong('it needs an object-store; without one, use restore-from-survivor');
-  const args = [directive, clusterId, survivor, moment && momentText(moment), lastArg];
+  const args = [directive, clusterId, survivor, moment && momentText(moment), ...choices];
   const text = args.filter((arg) => arg !== undefined).join(' ');
-  return { clusterId, survivor, moment, ignoresCheckpoints: lastArg !== undefined, text };
+  const [ignoresCheckpoints, hasUsersOfMoment] = [
+    choices.includes(IGNORE_CHECKPOINTS),
+    choices.includes(USERS_OF_MOMENT),
+  ];
+  return { clusterId, survivor, moment, ignoresCheckpoints, ...(hasUsersOfMoment && { hasUsersOfMoment }), text };
 }
 
 /** Keeps `holdfast serve`, which carries out no order, from running a cluster that is being replaced. */

@@ -10,6 +10,7 @@ import type { BackupPoint } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { Moment } from '../base/moment.ts';
+import type { RestoreChoices } from '../base/recovery-order.ts';
 import { digestText, type Machine } from '../engine/machine/machine.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { readIdentity } from '../log/disk/identity-file.ts';
@@ -23,9 +24,10 @@ import { timeText } from '../platform/terminal.ts';
 import { SnapshotWriter } from '../snapshots/format/machine-snapshot.ts';
 import { RestoreFile } from '../snapshots/format/restore-files.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
-import { type History, laterProtection } from '../snapshots/restore/later-protection.ts';
+import { type History, laterDecisions } from '../snapshots/restore/later-history.ts';
 import { ReplayReport } from '../snapshots/restore/replay.ts';
 import { beginNewCluster, END, Restore, type RestoreEvents } from '../snapshots/restore/restore.ts';
+import type { KnownLogins } from '../snapshots/restore/restored-users.ts';
 import { Survivor } from '../snapshots/restore/survivor.ts';
 import { type NodeStore, openNodeStore } from './store-options.ts';
 import { chooseLog, reachOf } from './surviving-node.ts';
@@ -36,8 +38,9 @@ export interface RestoreOrder {
   readonly clusterId: string;
   /** Undefined: the end of the archive, or of the survivor's log. */
   readonly moment: Moment | undefined;
-  readonly ignoresCheckpoints: boolean;
-  /** See BackupPoint; undefined: it is looked up. */
+  readonly choices: RestoreChoices;
+  readonly logins: KnownLogins;
+  /** See BackupPoint; undefined: the later history is read. */
   readonly protection?: BackupProtection | undefined;
   /** Data directory of a surviving node, which this process has locked. */
   readonly survivor?: string;
@@ -48,7 +51,7 @@ export interface RestoreOrder {
 }
 
 /** Restored state, and the places that have what came after it. */
-type Source = { readonly machine: Machine } & Pick<History, 'store' | 'log'>;
+type Source = { readonly machine: Machine } & Pick<History, 'store' | 'catalog' | 'log' | 'seeds'>;
 
 const SILENT: RestoreEvents = { progress: () => undefined };
 
@@ -62,7 +65,8 @@ async function fromStore(
     report,
   });
   const { machine, endsEarly } = await restoring.run(moment ?? END, SILENT);
-  if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs) return { machine, store: opened };
+  if (moment?.kind !== 'time' || !endsEarly || machine.timeMs >= moment.timeMs)
+    return { machine, store: opened, catalog: restoring.catalog };
   const end = new Date(machine.timeMs).toISOString();
   throw new OperationalError(
     'SNAPSHOT',
@@ -85,11 +89,12 @@ async function fromSurvivor(dir: string, order: RestoreOrder, logger: Logger, re
     { from, report: [...account, ...reachOf(log), ...remarks].join('; ') },
     "the data of the new cluster are restored from this node's directory",
   );
-  return { machine, store: opened, log };
+  return { machine, store: opened, catalog: archive?.catalog, log, seeds };
 }
 
 async function restore(order: RestoreOrder): Promise<BackupPoint> {
-  const { clusterId, survivor, folder, ignoresCheckpoints } = order;
+  const { clusterId, survivor, folder, logins } = order;
+  const { ignoresCheckpoints, hasUsersOfMoment = false } = order.choices;
   const logger = new PinoLogger({ ...order.logger, thread: 'engine' });
   const report = new ReplayReport(logger, { ignoresCheckpoints });
   const { machine, ...history } = await (survivor === undefined
@@ -103,8 +108,16 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
       `it was ${kind}, so other clusters may have its writes now, and an operator must decide: run holdfast restore --cluster ${clusterId} --at ${machine.appliedIndex} --dir NEW. To begin empty, use another prefix in object-store`,
     );
   const openPlain = (): Promise<ObjectStore> => openNodeStore({ ...order.store, keyFile: '' }, logger);
-  const protection = order.protection ?? (await laterProtection(machine, { ...history, clusterId, openPlain }, logger));
-  beginNewCluster(machine, undefined, protection);
+  const later =
+    order.protection === undefined
+      ? await laterDecisions(
+          machine,
+          { ...history, clusterId, openPlain },
+          { hasUsersOfMoment, logins, timeText },
+          logger,
+        )
+      : { protection: order.protection, users: [] };
+  beginNewCluster(machine, undefined, later);
   fs.rmSync(folder, { recursive: true, force: true });
   createDirectory(folder);
   const writer = new SnapshotWriter(machine, Date.now());
@@ -112,7 +125,8 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
   writeSynced(path.join(folder, path.basename(RestoreFile.sidecar)), 'wx', [writer.sidecar()]);
   syncPath(folder);
   const { appliedIndex, appliedTerm: term, timeMs } = machine;
-  return { clusterId, index: appliedIndex, term, timeMs, digest: digestText(machine.digest()), protection };
+  const point = { clusterId, index: appliedIndex, term, timeMs, digest: digestText(machine.digest()) };
+  return { ...point, protection: later.protection, ...(later.users.length > 0 && { hasLaterUsers: true }) };
 }
 
 routeLookups();

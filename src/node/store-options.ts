@@ -107,13 +107,12 @@ export interface StoreChoice {
   readonly known?: readonly DataDirMember[];
   /** Audit log in the named configuration; '' if it has none. */
   readonly auditFile?: string;
-}
-
-/** Store that a command line names. */
-export interface NamedStore extends ClusterWish, Pick<StoreChoice, 'store' | 'openPlain' | 'url' | 'keyFile'> {
   /** Configuration that has named the store, if --store has not. */
   readonly values?: Readonly<ConfigValues>;
 }
+
+/** Store that a command line names. */
+export type NamedStore = ClusterWish & Pick<StoreChoice, 'store' | 'openPlain' | 'url' | 'keyFile' | 'values'>;
 
 /** Takes the options for a store out of the arguments. Without --store, the rest names a configuration. */
 export async function openNamedStore(args: string[]): Promise<NamedStore> {
@@ -154,7 +153,7 @@ export async function chooseStore(args: string[]): Promise<StoreChoice> {
   const clusterId = cluster ?? (values && clusterIdOf(values)) ?? (await chooseCluster(store, openPlain, wish));
   if (values === undefined) return { store, openPlain, url, clusterId, keyFile };
   const [members, known] = [firstMembers(values, clusterId), knownMembers(values, clusterId)];
-  return { store, openPlain, url, clusterId, keyFile, members, known, auditFile: values['audit-log'] };
+  return { store, openPlain, url, clusterId, keyFile, members, known, auditFile: values['audit-log'], values };
 }
 
 /**
@@ -166,7 +165,9 @@ export async function storeBeside(
   clusterId: string,
   args: readonly string[],
 ): Promise<
-  { readonly store: ObjectStore | undefined; readonly keyFile: string } & Partial<Pick<StoreChoice, 'openPlain'>>
+  { readonly store: ObjectStore | undefined; readonly keyFile: string } & Partial<
+    Pick<StoreChoice, 'openPlain' | 'values'>
+  >
 > {
   const others = [...args];
   const givenKeyFile = takeOption(others, 'key-file');

@@ -15,7 +15,7 @@ import { SurvivingLogFile } from '../log/disk/surviving-log.ts';
 import { timeText } from '../platform/terminal.ts';
 import type { Seed } from '../snapshots/archive/stored-snapshot.ts';
 import { seedsIn } from '../snapshots/install/snapshot-files.ts';
-import { storeBeside } from './store-options.ts';
+import { storeBeside, type StoreChoice } from './store-options.ts';
 
 export interface SurvivingNode {
   readonly identity: DataDirIdentity;
@@ -24,6 +24,8 @@ export interface SurvivingNode {
   readonly store: ObjectStore | undefined;
   /** Opens a named store without its keys. */
   readonly openPlain: (() => Promise<ObjectStore>) | undefined;
+  /** Configuration that has named the store, if any. */
+  readonly values: StoreChoice['values'];
   readonly seeds: readonly Seed[];
   /** Lines for the operator: the log's state, and what may be missing. */
   readonly account: readonly string[];
@@ -47,6 +49,7 @@ export async function openSurvivingNode(dir: string, args: readonly string[], lo
       log,
       store,
       openPlain: beside.openPlain,
+      values: beside.values,
       seeds: seedsIn(dir, identity.clusterId, new DataFiles(keys), logger),
       account: [...account, ...reachOf(log)],
       close: () => {

@@ -267,6 +267,7 @@ test.for([{ toMoment: 'a1 5' }, { fromSurvivor: 'a1 n2' }])("the manual's recove
 
 test.for([
   ['toMoment', 'restore-to-moment', 'a1 5 ignore-checkpoints'],
+  ['toMoment', 'restore-to-moment', 'a1 5 users-of-moment'],
   ['fromSurvivor', 'restore-from-survivor', 'a1 n2 ignore-checkpoints'],
   ['fromSurvivor', 'restore-from-survivor', 'a1 n2 5 ignore-checkpoints'],
 ] as const)('recovery.%s sets %s to %s', ([value, directive, order]) => {

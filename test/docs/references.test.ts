@@ -117,6 +117,7 @@ describe('everything that the documentation names exists', () => {
       'restart',
       'wait-seconds',
       'ignore-checkpoints',
+      'users-of-moment',
       'skip-unsupported',
       'scan',
       'keys-per-second',

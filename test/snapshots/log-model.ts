@@ -15,7 +15,13 @@ import type { SettingList } from '../../src/base/replicated-settings.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../src/engine/machine/bootstrap.ts';
 import { digestText, Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
-import { putSettings, RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
+import {
+  NO_WATCH,
+  putPasswordHash,
+  putSettings,
+  RecordBuilder,
+  RecordKind,
+} from '../../src/engine/machine/record-codec.ts';
 import { DEFINITION } from '../../src/features/all.ts';
 import { fillCommands } from './fill.ts';
 
@@ -95,11 +101,23 @@ export class LogModel {
     this.#records((builder) => putCommand(builder, db, args, session, user));
   }
 
+  /** Logs a transaction without a WATCH. Session 0 makes it a node's own step. */
+  exec(commands: ReadonlyArray<readonly unknown[]>, session = 1): void {
+    this.#records((builder) => {
+      builder.begin(RecordKind.exec, 2, 0, ORIGIN, session, 1);
+      builder.uint53(NO_WATCH);
+      builder.uint32(0);
+      builder.uint32(commands.length);
+      for (const bytes of commands.map(resp)) builder.put(bytes, 0, bytes.length);
+    });
+  }
+
   /** Logs the record of a CONFIG SET. */
-  set(settings: SettingList): void {
+  set(settings: SettingList, passwordHash?: string): void {
     this.#records((builder) => {
       builder.begin(RecordKind.setting, 2, 0, ORIGIN, 0, 1);
       putSettings(builder, settings);
+      if (passwordHash !== undefined) putPasswordHash(builder, passwordHash);
     });
   }
 

@@ -33,7 +33,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'log/peers': ['platform', 'base'],
   'snapshots/format': ['engine/machine', 'commands', 'store', 'base'],
   'snapshots/archive': ['snapshots/format', 'engine/machine', 'store', 'base'],
-  'snapshots/restore': ['snapshots/archive', 'snapshots/format', 'engine', 'commands', 'base'],
+  'snapshots/restore': ['snapshots/archive', 'snapshots/format', 'engine', 'commands', 'resp', 'base'],
   'snapshots/live': ['snapshots/archive', 'snapshots/format', 'engine', 'commands', 'store', 'resp', 'base'],
   'snapshots/snapshotter': [
     'snapshots/live',

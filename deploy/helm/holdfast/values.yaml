@@ -35,7 +35,7 @@ upgrade:
   hold: true
 
 # For a disaster: replaces the cluster with this id by a new one. An upgrade that changes one of these restarts all pods
-# together. They act on no other cluster, so they may stay set. Both take ignore-checkpoints as their last word.
+# together. They act on no other cluster, so they may stay set. Both may end in users-of-moment or ignore-checkpoints.
 # If all volumes are lost, toMoment also needs that id as replaces-cluster under config. Read docs/recovery.md first.
 recovery:
   # The id and a time, such as '9f3a5c1e07b2d864 2026-01-31T12:00:00Z': goes back to that moment of the backup.

@@ -39,7 +39,7 @@ export interface Denial {
 
 export type Access = 'reads' | 'writes';
 
-class CommandRights {
+export class CommandRights {
   readonly #names: CommandNames;
   readonly #allowed = new Set<string>();
   /** Commands that a rule has taken away by name, and none has given back. */
@@ -88,6 +88,11 @@ class CommandRights {
 
   has(name: string): boolean {
     return this.#allowed.has(name);
+  }
+
+  /** Returns whether the command is allowed with this first argument, in lower case. */
+  allowsFirst(name: string, argument: string): boolean {
+    return this.#allowed.has(name) || this.#firstArguments.get(name)?.has(argument) === true;
   }
 
   allows(name: string, args: Args): boolean {

@@ -8,7 +8,7 @@ import type { BackupPoint, ClusterLabel, Founding, Inquiry, NodeAddress, Inquiry
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Job } from '../../base/job.ts';
 import type { Moment } from '../../base/moment.ts';
-import type { RecoveryOrder } from '../../base/recovery-order.ts';
+import type { RecoveryOrder, RestoreChoices } from '../../base/recovery-order.ts';
 
 /** Contents of a new data directory. */
 export interface NewMember {
@@ -41,12 +41,12 @@ export interface Backups {
   /**
    * Restores a cluster's state at a moment, or at the end of its archive, for the next `create`. Refuses a moment that
    * the archive does not reach, and the state of a standby, a fenced cluster or a shard. `protection` repeats another
-   * founder's result; without it, the store is searched for later settings.
+   * founder's result; without it, the store is searched for later settings and users.
    */
   restore(
     clusterId: string,
     moment: Moment | undefined,
-    ignoresCheckpoints?: boolean,
+    choices?: RestoreChoices,
     protection?: BackupProtection,
   ): Job<BackupPoint>;
   /**
@@ -68,7 +68,7 @@ export interface FormerNode {
   /** Ends the wait without a new directory: the node starts anew with this one. It must not answer as empty after that. */
   resume(): void;
   /** Does what `Backups.restore` does, from this directory and the archive; undefined: to the end of its log. */
-  restore(moment: Moment | undefined, ignoresCheckpoints: boolean): Job<BackupPoint>;
+  restore(moment: Moment | undefined, choices: RestoreChoices): Job<BackupPoint>;
 }
 
 export interface StartOptions {

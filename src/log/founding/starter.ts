@@ -300,7 +300,7 @@ export class Starter {
       const ignoresCheckpoints = order !== undefined && order.clusterId === replaces && order.ignoresCheckpoints;
       const moment = { kind: 'index', index: backup.index } as const;
       const restore = (): Job<BackupPoint> =>
-        backups.restore(backup.clusterId, moment, ignoresCheckpoints, backup.protection ?? {});
+        backups.restore(backup.clusterId, moment, { ignoresCheckpoints }, backup.protection ?? {});
       const { digest } = yield* this.#attempt(restore, RESTORE_PAUSE_MS, false);
       if (digest !== backup.digest) throw this.#blocked(otherBackupText(backups), RESTORE_PAUSE_MS, false);
     }
@@ -373,6 +373,7 @@ export class Starter {
       ...(copyOf !== undefined && { isCopy: true }),
       ...(by === undefined ? {} : { by }),
       ...(obeyed && { replaces: obeyed.clusterId, isFromSurvivor: by !== undefined }),
+      ...(backup?.hasLaterUsers === true && { by: this.#options.self.name, isFromSurvivor: true }),
     };
     return { way: 'founds', clusterId, members: founders, isLate: false, founding, replaces: founding.replaces };
   }
@@ -488,16 +489,16 @@ export class Starter {
   }
 
   *#restoreFor(order: RecoveryOrder, stored: readonly StoredCluster[]): Job<BackupPoint> {
-    const { clusterId, survivor, moment, ignoresCheckpoints } = order;
+    const { clusterId, survivor, moment } = order;
     const { backups, former } = this.#options;
     if (survivor !== undefined) {
-      if (former?.clusterId === clusterId) return yield* former.restore(moment, ignoresCheckpoints);
+      if (former?.clusterId === clusterId) return yield* former.restore(moment, order);
       throw waiting(`restore-from-survivor names ${survivor}, which has no directory of cluster ${clusterId}`);
     }
     const named = stored.find(({ id }) => id === clusterId);
     if (backups !== undefined && named !== undefined && moment !== undefined) {
       const source = yield* servingAt(moment, named, stored, backups, this.#options.timeText);
-      return yield* backups.restore(source.id, moment, ignoresCheckpoints);
+      return yield* backups.restore(source.id, moment, order);
     }
     throw waiting(
       `restore-to-moment names cluster ${clusterId}, and the object store has none with that id and this cluster-name`,

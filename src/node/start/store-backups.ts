@@ -10,12 +10,14 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { begun, type Job } from '../../base/job.ts';
 import type { Moment } from '../../base/moment.ts';
+import type { RestoreChoices } from '../../base/recovery-order.ts';
 import { storeAddressOf } from '../../base/store-address.ts';
 import { RESTORING } from '../../log/disk/empty-dir.ts';
 import type { Backups, FormerNode } from '../../log/founding/start-options.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { labelOf } from '../cluster-layout.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
+import { knownLogins } from '../known-logins.ts';
 import type { RestoreOrder } from '../restore-thread.ts';
 import type { NodeStore } from '../store-options.ts';
 import { startThread } from '../workers.ts';
@@ -168,15 +170,15 @@ export class StoreBackups implements Backups {
   restore(
     clusterId: string,
     moment: Moment | undefined,
-    ignoresCheckpoints = false,
+    choices: RestoreChoices = { ignoresCheckpoints: false },
     protection?: BackupProtection,
   ): Job<BackupPoint> {
-    const order = { store: this.#store, clusterId, moment, ignoresCheckpoints, ...placeOf(this.#values, this.#dir) };
+    const order = { store: this.#store, clusterId, moment, choices, ...placeOf(this.#values, this.#dir) };
     return awaited(`the backup of cluster ${clusterId} is not restored`, restoreAside({ ...order, protection }));
   }
 }
 
-const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder' | 'logger' | 'tier'> => ({
+const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder' | 'logger' | 'logins' | 'tier'> => ({
   tier:
     values['tier-dir'] === ''
       ? undefined
@@ -186,6 +188,7 @@ const placeOf = (values: ConfigValues, dir: string): Pick<RestoreOrder, 'folder'
         },
   folder: path.resolve(dir, RESTORING),
   logger: loggerOptionsOf(values),
+  logins: knownLogins(values),
 });
 
 /** Returns the data of this cluster in the configured directory, whose successor is made in `successorDir`. */
@@ -199,10 +202,10 @@ export function formerData(
   const order = { store, clusterId, survivor: path.resolve(dir), ...placeOf(values, successorDir) };
   return {
     clusterId,
-    restore: (moment, ignoresCheckpoints) =>
+    restore: (moment, choices) =>
       awaited(
         `cluster ${clusterId} is not restored from ${values['node-id']}`,
-        restoreAside({ ...order, moment, ignoresCheckpoints }),
+        restoreAside({ ...order, moment, choices }),
       ),
   };
 }

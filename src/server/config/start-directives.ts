@@ -39,15 +39,16 @@ export const startDirectives = {
     docs:
       'The id of a cluster, and a time or a log entry: holdfast start replaces that cluster by a new one that begins ' +
       'with its backup of that moment. It acts once all founders run with it, and on no other cluster, so it may stay ' +
-      'set. It is your word that no other member of the old cluster will run again. With ignore-checkpoints as its ' +
-      'last word, the restore goes past checkpoints that its replay does not match.',
+      'set. It is your word that no other member of the old cluster will run again. Two words may follow. With ' +
+      'users-of-moment, logins that were revoked since come back. With ignore-checkpoints, the restore goes past ' +
+      'checkpoints that its replay does not match.',
   }),
   'restore-from-survivor': textList([], {
     group: 'cluster',
     scope: 'node',
     docs:
       'The id of a cluster, the name of a member, and optionally a time or a log entry: like restore-to-moment, but ' +
-      "the new cluster begins with that member's data. Writes that never reached it are lost. The last word may " +
-      'be ignore-checkpoints here too.',
+      "the new cluster begins with that member's data. Writes that never reached it are lost. The same two " +
+      'words may follow.',
   }),
 };

@@ -29,6 +29,7 @@ import { decodeSidecar } from '../format/sidecar.ts';
 import { awaited, finished } from './promised-jobs.ts';
 import { ReplayReport } from './replay.ts';
 import { type NextEntry, Replayer } from './replayer.ts';
+import { putUsers, type RestoredUser } from './restored-users.ts';
 import { emptyStart, originStart, type ReadSegment, segmentReader, type Start, storedStart } from './sources.ts';
 
 /** Target behind everything in the archive. */
@@ -108,8 +109,8 @@ export class Restore {
   readonly #read: ReadSegment;
   readonly #observer: ReplayObserver | undefined;
   readonly #timeText: (ms: number) => string;
-  /** Snapshots at the last listing, whose manifests need not be fetched again. */
-  #snapshots: Catalog['snapshots'] = [];
+  /** Last listing of the backup. Its manifests need not be fetched again. */
+  catalog: Catalog | undefined;
 
   /** `timeText`: formats a log time for people. */
   constructor(
@@ -131,9 +132,8 @@ export class Restore {
   }
 
   async #readCatalog(): Promise<Catalog> {
-    const catalog = await readCatalog(this.#store, this.#clusterId, { known: this.#snapshots });
-    this.#snapshots = catalog.snapshots;
-    return catalog;
+    this.catalog = await readCatalog(this.#store, this.#clusterId, { known: this.catalog?.snapshots ?? [] });
+    return this.catalog;
   }
 
   async plan(target: Moment, origin?: Origin): Promise<RestorePlan> {
@@ -342,11 +342,23 @@ export function startOf(target: Moment | undefined, observer: ReplayObserver | u
 export const isAtOrBefore = ({ index, timeMs }: Pick<MachineState, 'index' | 'timeMs'>, target: Moment): boolean =>
   target.kind === 'index' ? index <= target.index : timeMs <= target.timeMs;
 
+/** Differences between a new cluster and the restored moment. */
+export interface LaterDecisions {
+  /** Later settings that protect the backup more than the restored machine's do. */
+  readonly protection: BackupProtection;
+  readonly users: readonly RestoredUser[];
+}
+
 /**
  * Prepares a restored machine for a new cluster, whose members are in restore.json. If its version lacks the settings
  * of `protection`, the members bring them into their joint decision (src/server/config/joint-settings.ts).
  */
-export function beginNewCluster(machine: Machine, backup?: JointBackup, protection: BackupProtection = {}): void {
+export function beginNewCluster(
+  machine: Machine,
+  backup?: JointBackup,
+  { protection, users }: LaterDecisions = { protection: {}, users: [] },
+): void {
+  putUsers(machine, users);
   const { settings, version } = machine;
   for (const [name, value] of Object.entries(protection))
     if (isSettingAt(version, name) && isReplicatedSettingValue(version, name, value))

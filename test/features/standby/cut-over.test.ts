@@ -62,7 +62,12 @@ test('the refusal is in snapshots, outlasts a restore, and raises an alert', () 
 test('holdfast restore says that its cluster will refuse writes', () => {
   const a = new Regions().add('a');
   const summary = (): string => {
-    const beginning = { machine: reloaded(a.node.machine), clusterId: 'a', members: undefined, protection: {} };
+    const beginning = {
+      machine: reloaded(a.node.machine),
+      clusterId: 'a',
+      members: undefined,
+      later: { protection: {}, users: [] },
+    };
     return directoriesFor(beginning, { dir: tempDir(), nodes: 1 }, undefined, restoreLines().line).summary;
   };
   expect(summary()).not.toContain('WRITABLE');

@@ -50,6 +50,8 @@ export class EmptyNode {
   /** Reason why the store does not say whether a cluster is disowned. */
   silence: string | undefined;
   hasResumed = false;
+  /** Fields that each restore adds to its result. */
+  restoredWith: Partial<BackupPoint> = {};
   /** Steps of the last round, in order. */
   events: Event[] = [];
   /** Reasons that the node has given for waiting in the last round. */
@@ -188,7 +190,7 @@ export class EmptyNode {
 
   #restore(event: Event, clusterId: string, args: unknown[]): Job<BackupPoint> {
     this.restores.push(args);
-    return this.#slowly(event, () => backupOf(clusterId));
+    return this.#slowly(event, () => ({ ...backupOf(clusterId), ...this.restoredWith }));
   }
 
   #backups(): Backups {
@@ -199,7 +201,7 @@ export class EmptyNode {
       span: (id, lastIndex) => begun((done) => done(spanIn(this.stored, id, lastIndex))),
       lastArchivedMs: (id) => begun((done) => done(spanIn(this.stored, id)?.toMs)),
       record: (record) => this.#slowly('record', () => void this.records.push(record)),
-      restore: (clusterId, moment, ignores = false, protection) =>
+      restore: (clusterId, moment, { ignoresCheckpoints: ignores } = { ignoresCheckpoints: false }, protection) =>
         this.#restore('restore', clusterId, [clusterId, moment, ignores, ...(protection ? [protection] : [])]),
       isDisowned: (id) =>
         begun((done) => done(this.silence ?? this.stored.some((one) => one.id === id && one.isDisowned === true))),
@@ -217,7 +219,8 @@ export class EmptyNode {
       clusterId,
       successor,
       resume: () => (this.hasResumed = true),
-      restore: (moment, ignores) => this.#restore('restore former', clusterId, [moment, ignores]),
+      restore: (moment, { ignoresCheckpoints: ignores }) =>
+        this.#restore('restore former', clusterId, [moment, ignores]),
     };
   }
 }

@@ -26,6 +26,10 @@ describe('the setting', () => {
     ['--restore-from-survivor a1 n2 ignore-checkpoints', 'restore-from-survivor a1 n2 ignore-checkpoints'],
     ['--restore-from-survivor a1 n2 7 ignore-checkpoints', 'restore-from-survivor a1 n2 7 ignore-checkpoints'],
     ['--object-store /s --restore-to-moment a1 7 ignore-checkpoints', 'restore-to-moment a1 7 ignore-checkpoints'],
+    [
+      '--restore-from-survivor a1 n2 7 ignore-checkpoints users-of-moment',
+      'restore-from-survivor a1 n2 7 users-of-moment ignore-checkpoints',
+    ],
     ['--port 7000', ''],
   ])('%s', (line, text) => expect(read(line)).toBe(text));
 
@@ -36,7 +40,7 @@ describe('the setting', () => {
     ['--restore-to-moment a1 5', /needs an object-store/],
     ['--restore-from-survivor n2', /the name of a member/],
     ['--restore-from-survivor a1 ignore-checkpoints', /the name of a member/],
-    ['--restore-from-survivor a1 n2 ignore-checkpoints 7', /ignore-checkpoints may follow as the last word/],
+    ['--restore-from-survivor a1 n2 ignore-checkpoints 7', /ignore-checkpoints may follow/],
     ['--object-store /s --restore-to-moment a1 ignore-checkpoints', /a time with its zone/],
     ['--restore-from-survivor a1 n2 yesterday', /a time with its zone/],
     [

@@ -329,6 +329,12 @@ describe('[order-unanimous] a recovery order acts only once', () => {
     ]);
   });
 
+  test('the other founders fetch a state that has later users, which they could not restore alike', () => {
+    const n1 = new EmptyNode({ order: ORDER, stored: [OLD] });
+    n1.restoredWith = { hasLaterUsers: true };
+    expect(made(n1.round()).founding).toMatchObject({ by: 'n1', isFromSurvivor: true });
+  });
+
   test('an interrupted attempt does not use the order up', () => {
     const stored = [OLD, recorded('attempt', 30, { ...successor, founders: '123' })];
     expect(outcomeOf({ order: ORDER, stored })).toMatchObject({ replaces: 'old' });

@@ -55,7 +55,7 @@ export async function restoreShardsAt(args: readonly string[]): Promise<void> {
   const first = takeOption(rest, 'cluster');
   if (takeOption(rest, 'shard') !== undefined)
     throw wrongUse('shards restore --at restores all shards; for one, use holdfast restore --at with --shard');
-  const order = takeOrder(rest, true);
+  const order = await takeOrder(rest, true);
   if (!order.dryRun) assertEmpty(order.dir);
   const named = await openNamedStore(rest);
   try {
@@ -131,8 +131,8 @@ function archiveOf(store: ObjectStore, clusterId: string): ReadUpTo {
 }
 
 class JointRestore {
+  readonly #named: NamedStore;
   readonly #store: ObjectStore;
-  readonly #openPlain: NamedStore['openPlain'];
   readonly #stored: readonly StoredCluster[];
   readonly #order: Order;
   readonly #terminal = restoreLines();
@@ -143,9 +143,9 @@ class JointRestore {
   /** Reasons why clusters cannot be restored, by their ids. */
   readonly #unusable = new Map<string, string>();
 
-  constructor({ store, openPlain }: NamedStore, stored: readonly StoredCluster[], order: Order) {
-    this.#store = store;
-    this.#openPlain = openPlain;
+  constructor(named: NamedStore, stored: readonly StoredCluster[], order: Order) {
+    this.#named = named;
+    this.#store = named.store;
     this.#stored = stored;
     this.#order = order;
   }
@@ -222,11 +222,11 @@ class JointRestore {
   /** Replaces the shard's copy. Throws OutOfReach also if the cluster was none of the shards at that moment. */
   async #restore(cluster: StoredCluster, moment: Moment): Promise<Copy> {
     const { line, out, events } = this.#terminal;
-    const { copy, dir, dryRun, nodes } = this.#order;
+    const { dir, dryRun, nodes } = this.#order;
     out(`${nameOf(cluster)} in ${this.#store.location}`);
     const members = cluster.record?.founders?.map(() => ({}));
-    const backup = { store: this.#store, openPlain: this.#openPlain, clusterId: cluster.id, members };
-    const beginning = await ofBackup(backup, moment, copy, events.progress, out);
+    const backup = { ...this.#named, clusterId: cluster.id, members };
+    const beginning = await ofBackup(backup, moment, this.#order, events.progress, out);
     const { machine } = beginning;
     try {
       const { record } = ownershipOf(machine);

@@ -1,0 +1,185 @@
+// Decides which users a restored cluster has, from those of the restored moment and those at the end of the history.
+// A change in between may be an operator's revocation or an intruder's way back in, and the log does not tell which.
+//
+// What must hold:
+// - No login or right works that did not work at the end.
+// - None works that did not work at the moment, except a password that the operator knows.
+// - Shards agree on the result: of two versions of a user, the one that rests on the later change wins.
+import { OperationalError } from '../../base/errors.ts';
+import type { Logger } from '../../base/interfaces/logger.ts';
+import { CommandNames } from '../../commands/acl/command-names.ts';
+import { applyRules, DEFAULT_USER, UserState } from '../../commands/acl/user.ts';
+import { splitRules, Users } from '../../commands/acl/users.ts';
+import { SEED_MS, type Stamp } from '../../commands/stamps.ts';
+import type { Machine } from '../../engine/machine/machine.ts';
+import { commonSelectors } from './common-rights.ts';
+
+/** Passwords that the operator has given the restore, as hashes. */
+export interface KnownLogins {
+  /** The nodes' requirepass; '': they have none; undefined: no configuration was given. */
+  readonly requirepass: string | undefined;
+  readonly others: readonly string[];
+}
+
+export interface UsersWish {
+  /** True if the users are to be exactly those of the restored moment. */
+  readonly hasUsersOfMoment: boolean;
+  readonly logins: KnownLogins;
+  /** Formats a log time for people. */
+  readonly timeText: (ms: number) => string;
+}
+
+/** User that has changed since the restored moment. */
+export interface RestoredUser {
+  readonly name: string;
+  /** Undefined: the user is deleted, or the default user is left to requirepass. */
+  readonly rules: string | undefined;
+  /** Undefined: the stamp of the moment stays. */
+  readonly stamp: Stamp | undefined;
+}
+
+type State = Pick<Machine, 'stamps' | 'users'>;
+
+/** Returns undefined for a user that no rule has set. */
+const setState = (users: Users, name: string): UserState | undefined =>
+  name === DEFAULT_USER && !users.isDefaultSet ? undefined : users.find(name)?.state;
+
+/** Returns the users that differ from the moment's, and lists them. `ends`: the states at the end of each cluster. */
+export function restoredUsers(
+  moment: Machine,
+  ends: ReadonlyArray<{ readonly machine: State }>,
+  { hasUsersOfMoment, logins, timeText }: UsersWish,
+  logger: Logger,
+): RestoredUser[] {
+  const narrowing = new Narrowing(moment, logins);
+  const states = ends.map(({ machine }) => machine);
+  const names = [moment, ...states].flatMap(({ stamps, users }) => [
+    ...users.setNames,
+    ...[...stamps].flatMap(({ kind, name }) => (kind === 'user' ? name : [])),
+  ]);
+  const restored: RestoredUser[] = [];
+  for (const name of [...new Set(names)].sort()) {
+    const [before, own] = [setState(moment.users, name), moment.stamps.find('user', name)];
+    const versions = states.map(({ users }) => setState(users, name));
+    const stamp = states
+      .flatMap(({ stamps }) => stamps.find('user', name) ?? [])
+      .filter(({ timeMs }) => timeMs > (own?.timeMs ?? 0))
+      .sort((a, b) => b.timeMs - a.timeMs)[0];
+    const changed = versions.filter((version) => version?.text() !== before?.text());
+    if (changed.length === 0 && stamp === undefined) continue;
+    const result = hasUsersOfMoment ? before : versions.reduce((so, next) => narrowing.of(name, so, next), before);
+    const [was, later, now] = [before, changed.at(-1) ?? versions.at(-1), result].map((one) =>
+      narrowing.inForce(name, one),
+    );
+    logger.warn(
+      {
+        user: Buffer.from(name, 'latin1').toString(),
+        change: changeText(was, later),
+        ...(stamp !== undefined && stamp.timeMs > SEED_MS && { time: timeText(stamp.timeMs) }),
+        restored: resultText(was, now),
+      },
+      'a user has changed since the restored moment',
+    );
+    if (hasUsersOfMoment) continue;
+    if (name === DEFAULT_USER && now!.isOn && !hasLogin(now!) && hasLogin(later!))
+      logger.warn(
+        {},
+        "the user default gets no password: its old one is revoked, and its new one may be an intruder's. Restore again with the present password in requirepass or --password-file, or run holdfast rescue",
+      );
+    const rules = result?.text();
+    // A running shard, which a restored one may join, must keep the version from which this one is narrowed.
+    const isNarrowed = rules !== versions.at(-1)?.text() && stamp !== undefined;
+    const timeMs = isNarrowed ? Math.max(stamp.timeMs - 1, (own?.timeMs ?? 0) + 1) : stamp?.timeMs;
+    restored.push({ name, rules, stamp: stamp && { ...stamp, timeMs: timeMs!, isDeleted: rules === undefined } });
+  }
+  return restored;
+}
+
+/** Puts the result of `restoredUsers` into the machine of the moment. */
+export function putUsers({ stamps, users }: Machine, restored: readonly RestoredUser[]): void {
+  // Deletions go first, since the number of users is limited.
+  for (const { name, rules, stamp } of restored.toSorted(
+    (a, b) => Number(a.rules !== undefined) - Number(b.rules !== undefined),
+  )) {
+    const error = users.take(name, rules === undefined ? undefined : splitRules(rules));
+    if (error !== undefined) throw new OperationalError('SNAPSHOT', `the user ${name} cannot be restored: ${error}`);
+    if (stamp !== undefined) stamps.put(stamp);
+    // Otherwise the nodes' files would give the cluster its first users, with the deleted ones.
+    users.isSet = true;
+  }
+}
+
+class Narrowing {
+  readonly #names: CommandNames;
+  readonly #known: ReadonlySet<string | undefined>;
+  /** Default user that no rule has set. Its password is unknown without a configuration, and then counts as none. */
+  readonly #unsetDefault: UserState;
+
+  constructor({ table }: Machine, { requirepass, others }: KnownLogins) {
+    this.#names = CommandNames.of(table);
+    this.#known = new Set([requirepass, ...others]);
+    this.#unsetDefault = new Users().default.state;
+    this.#unsetDefault.needsNoPassword = requirepass === '';
+    this.#unsetDefault.passwords = requirepass ? [requirepass] : [];
+  }
+
+  /** Returns the state that logins are judged by. */
+  inForce(name: string, state: UserState | undefined): UserState | undefined {
+    return state ?? (name === DEFAULT_USER ? this.#unsetDefault : undefined);
+  }
+
+  /** Returns what an earlier and a later version of a user both allow. */
+  of(name: string, earlier: UserState | undefined, later: UserState | undefined): UserState | undefined {
+    if (earlier?.text() === later?.text()) return earlier;
+    const [a, b] = [this.inForce(name, earlier), this.inForce(name, later)];
+    if (b === undefined) return undefined;
+    const state = b.copy();
+    if (a === undefined) return storable(Object.assign(state, { isOn: false }));
+    state.isOn &&= a.isOn;
+    state.needsNoPassword &&= a.needsNoPassword;
+    if (b.needsNoPassword) state.passwords = a.passwords;
+    else if (!a.needsNoPassword)
+      state.passwords = b.passwords.filter((hash) => a.passwords.includes(hash) || this.#known.has(hash));
+    // The operator turns such a user on, as a new one, and need not know its password. The default user stays on,
+    // since the nodes' own processes and a new requirepass need that.
+    if (name !== DEFAULT_USER && a.passwords.length > 0 && state.passwords.length === 0 && b.passwords.length > 0)
+      Object.assign(state, { isOn: false, passwords: b.passwords });
+    state.selectors = commonSelectors(a.selectors, b.selectors, this.#names);
+    return storable(state);
+  }
+}
+
+/** Takes rights away until the user's rules can be read back. They may be too long, and must not end the restore. */
+function storable(state: UserState): UserState {
+  const ownRights = Object.assign(state.copy(), { selectors: state.selectors.slice(0, 1) });
+  const isStorable = (one: UserState): boolean => applyRules(new UserState(), splitRules(one.text())) === undefined;
+  return [state, ownRights].find(isStorable) ?? new UserState();
+}
+
+const hasLogin = ({ needsNoPassword, passwords }: UserState): boolean => needsNoPassword || passwords.length > 0;
+
+/** Names the differences between two versions of a user, and shows no password's hash. */
+function differences(before: UserState, after: UserState): string[] {
+  const count = (from: UserState, other: UserState, verb: string): string | false => {
+    const { length } = from.passwords.filter((hash) => !other.passwords.includes(hash));
+    return length > 0 && `${length} ${length === 1 ? 'password' : 'passwords'} ${verb}`;
+  };
+  return [
+    before.isOn !== after.isOn && (after.isOn ? 'on' : 'off'),
+    before.needsNoPassword !== after.needsNoPassword && (after.needsNoPassword ? 'nopass' : 'nopass removed'),
+    count(before, after, 'removed'),
+    count(after, before, 'added'),
+    before.rightsText() !== after.rightsText() && `rights now ${after.rightsText()}`,
+  ].filter((text) => text !== false);
+}
+
+function changeText(before: UserState | undefined, after: UserState | undefined): string {
+  if (before === undefined) return after === undefined ? 'created and deleted' : 'created';
+  return after === undefined ? 'deleted' : differences(before, after).join(', ') || 'set anew, to the same rules';
+}
+
+function resultText(before: UserState | undefined, after: UserState | undefined): string {
+  if (after === undefined) return 'no';
+  if (before === undefined) return `off, with the rights ${after.rightsText()}`;
+  return differences(before, after).join(', ') || 'as at the moment';
+}
