@@ -113,7 +113,8 @@ test('no control character of a key, a value or an argument reaches the terminal
   const node = await (await startCluster({ nodes: 1 })).leader();
   const [from, to] = [await now(node), `127.0.0.1:${node.port}`];
   const text = 'a\u009b2J\u007f';
-  await node.ask('SET', Buffer.from(text), Buffer.from(text));
+  const bytes = Buffer.from(text).toString('latin1');
+  await node.ask('SET', bytes, bytes);
   const { output } = await runHoldfast(['changes', '--from', from, '--values', '--to', to]);
   expect(JSON.parse(output.split('\n').find((line) => line.startsWith('{'))!)).toMatchObject({
     key: text,
