@@ -48,6 +48,7 @@ import { benchTls } from './tls.mjs';
 import { benchTypes } from './types.mjs';
 import { benchVectors } from './vectors.mjs';
 import { benchWatching } from './watching.mjs';
+import { benchWire } from './wire.mjs';
 import { benchModest, benchWorkloads } from './workloads.mjs';
 import { benchWrites } from './writes.mjs';
 
@@ -63,6 +64,7 @@ const RUN = {
   cost: benchCost,
   writes: benchWrites,
   encryption: benchEncryption,
+  wire: benchWire,
   tls: benchTls,
   once: benchOnce,
   publish: benchPublish,

@@ -15,6 +15,7 @@ export const BENCHES = [
   'cost',
   'writes',
   'encryption',
+  'wire',
   'tls',
   'once',
   'publish',

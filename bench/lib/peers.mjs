@@ -374,9 +374,13 @@ export class Peers {
 
   /**
    * With `watchStalls` stalls are measured finely; with `attributeStalls` also whose they are, which takes some of the
-   * CPU; with `snapshotter` nodes have one beside them. `environment` has further variables for all its processes.
+   * CPU; with `snapshotter` nodes have one beside them. `environment` has further variables for all its processes,
+   * and `flags` has further directives for Holdfast.
    */
-  async start(name, { watchStalls = false, attributeStalls = false, snapshotter = false, environment = {} } = {}) {
+  async start(
+    name,
+    { watchStalls = false, attributeStalls = false, snapshotter = false, environment = {}, flags = [] } = {},
+  ) {
     const kind = KINDS[name];
     const port = this.#firstPort + kind.offset;
     if (await answers(port)) throw new Error(`something answers on port ${port} already; choose another with --port`);
@@ -387,6 +391,7 @@ export class Peers {
       '--snapshotter',
       snapshotter ? 'yes' : 'no',
       ...(watchStalls ? ['--stall-resolution-ms', '5'] : []),
+      ...flags,
     ]);
     const probe = attributeStalls && isHoldfast(name) ? new StallProbe(dir) : undefined;
     const child = spawn(command, args, {

@@ -253,6 +253,7 @@ export interface ServerHost extends ServerApi {
   readonly group: GroupApi & {
     readonly poison: PoisonState;
     readonly previousSecretUsers: readonly string[];
+    readonly unencryptedPeers: readonly string[];
     readonly log: LogState & { readonly firstIndex: number };
     readonly others: readonly MemberAddress[];
     readonly isAlone: boolean;

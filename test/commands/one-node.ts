@@ -84,6 +84,7 @@ class InstantConsensus implements EngineLink, LeaseCellReader {
         changing: false,
         poison: { at: undefined, isStopped: false, reason: '', refused: 0 },
         previousSecretUsers: [],
+        unencryptedPeers: [],
       };
       setImmediate(() => this.#deliver({ type: 'status', id: message.id, ...status }));
     }

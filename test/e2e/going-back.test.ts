@@ -14,7 +14,15 @@ import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { previousRelease } from './lib/older-build.ts';
 import { Shards } from './lib/shards.ts';
 import { until } from './lib/until.ts';
-import { complaintsOf, finishAt, HOLD, restartWith, untilFinished, untilVersion } from './lib/upgrades.ts';
+import {
+  complaintsOf,
+  finishAt,
+  HOLD,
+  restartWith,
+  untilFinished,
+  untilUnencrypted,
+  untilVersion,
+} from './lib/upgrades.ts';
 
 const HELD_BY_ALL = `${MACHINE_VERSION_FLOOR} n1,n2,n3`;
 
@@ -46,7 +54,8 @@ async function writeEverything(node: TestNode, seed: number): Promise<void> {
 test('under load, a held upgrade goes back and forward without losing a write, until it is finished', async (context) => {
   const older = previousRelease(context);
   const seed = freshSeed();
-  const cluster = await startCluster({ cold: true, directives: ['--enable-debug-command', 'local'], ownStores: true });
+  const directives = ['--enable-debug-command', 'local', '--cluster-secret', 'a secret of this test'];
+  const cluster = await startCluster({ cold: true, directives, ownStores: true });
   const store = path.join(cluster.dir, 'store');
   fs.mkdirSync(store);
   const withStore = ['--object-store', store, '--archive-interval-seconds', '1'];
@@ -92,8 +101,10 @@ test('under load, a held upgrade goes back and forward without losing a write, u
   await first.ask('SET', 'proof', 'written by the new release');
   const proofIndex = await first.appliedIndex();
 
+  await untilUnencrypted(second, []);
   await restart(first, older);
   await leadOthers(first);
+  await untilUnencrypted(second, [first]);
   for (const node of cluster.nodes.slice(1)) await restart(node, older);
   await writeEverything(first, seed + 2);
   const restored = await until('the archive to have the proof', async () => {

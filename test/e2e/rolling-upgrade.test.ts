@@ -7,7 +7,7 @@ import type { TestNode } from './lib/node-process.ts';
 import { olderBuild, previousRelease } from './lib/older-build.ts';
 import { unpack } from './lib/older-data.ts';
 import { until } from './lib/until.ts';
-import { restartWith, untilVersion } from './lib/upgrades.ts';
+import { restartWith, untilUnencrypted, untilVersion } from './lib/upgrades.ts';
 
 /** Last commit of machine version 12, which is below the floor. */
 const TOO_OLD_COMMIT = '963d9a4f';
@@ -23,7 +23,7 @@ test('a rolling upgrade from the previous release under load loses nothing, and 
   const retentions = ['86400', '7776000', '86400'];
   const cluster = await startCluster({
     cold: true,
-    directives: ['--enable-debug-command', 'local'],
+    directives: ['--enable-debug-command', 'local', '--cluster-secret', 'a secret of this test'],
     nodeDirectives: (place) => ['--snapshot-retention', retentions[place]!],
   });
   for (const node of cluster.nodes) node.main = older;
@@ -45,6 +45,7 @@ test('a rolling upgrade from the previous release under load loses nothing, and 
       ]);
       for (const { name } of behind) expect(info.get('machine_version_waits_for')?.split(',')).toContain(name);
     }
+    await untilUnencrypted(node, behind);
     await load.more(300);
   }
   await untilVersion(cluster.nodes, MACHINE_VERSION);

@@ -648,6 +648,7 @@ export class ManualNode {
         members,
         changing: false,
         previousSecretUsers: [],
+        unencryptedPeers: [],
         poison,
       });
   }

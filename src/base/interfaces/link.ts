@@ -309,6 +309,8 @@ export type ConsensusMessage =
       readonly poison: PoisonState;
       /** Members and snapshotters that are connected by this node's previous cluster secret. */
       readonly previousSecretUsers: readonly string[];
+      /** Members and snapshotters whose connections are not encrypted, although this node has a cluster secret. */
+      readonly unencryptedPeers: readonly string[];
     }
   /** Lists the members. Sent before any other message, and after every change. */
   | { readonly type: 'members'; readonly members: readonly MemberAddress[] }

@@ -52,5 +52,7 @@ export interface Transport {
   absenceOf?(peer: number): string | undefined;
   /** Returns the peers and observers that are connected by this node's previous cluster secret, for the operator. */
   previousSecretUsers?(): readonly string[];
+  /** Returns the peers and observers whose connections are not encrypted, although this node has a cluster secret. */
+  unencryptedPeers?(): readonly string[];
   close(): void;
 }

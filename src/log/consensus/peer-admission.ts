@@ -234,6 +234,7 @@ export class PeerAdmission {
       changing: !raft.configurationSettled,
       poison,
       previousSecretUsers: this.#options.transport.previousSecretUsers?.() ?? [],
+      unencryptedPeers: this.#options.transport.unencryptedPeers?.() ?? [],
     };
   }
 

@@ -80,6 +80,11 @@ export class InboundConnection implements ObserverConnection {
     return this.#isByPreviousSecret ? this.#remote : undefined;
   }
 
+  /** Address of the other side if the connection is open, and not encrypted; otherwise undefined. */
+  get unencryptedPeer(): string | undefined {
+    return this.#wire?.isUnencrypted === true ? this.#remote : undefined;
+  }
+
   drop(reason: string): void {
     if (this.#phase === 'closed') return;
     this.#phase = 'closed';

@@ -10,10 +10,14 @@ import { decodeFetch, encodeAnswer, headFields } from './feed-messages.ts';
 /** Most observers at a time. Others are refused, and may try again. */
 export const OBSERVERS_MAX = 8;
 
-/** Connection of an observer, as far as this file needs it. */
-export interface ObserverConnection {
-  /** Address of the observer if it has proved the previous cluster secret. */
+/** Faults of an accepted connection that an operator should mend. Each has the other side's address, if it applies. */
+export interface Weaknesses {
   readonly previousSecretUser?: string | undefined;
+  readonly unencryptedPeer?: string | undefined;
+}
+
+/** Connection of an observer, as far as this file needs it. */
+export interface ObserverConnection extends Weaknesses {
   /** Sends one message at a time; calls `sent` when the kernel has it. */
   send(head: Uint8Array, body: readonly Uint8Array[], sent: () => void): void;
   /** Ends the connection, which leads to a call of `closed`. */
@@ -51,9 +55,9 @@ export class ObserverBook {
     return this.#byId.size;
   }
 
-  /** Addresses of the observers that have proved the previous cluster secret. */
-  get previousSecretUsers(): string[] {
-    return [...this.#byId.values()].flatMap(({ previousSecretUser }) => previousSecretUser ?? []);
+  /** Returns the addresses of the observers whose connections have this weakness. */
+  addressesWith(weakness: keyof Weaknesses): string[] {
+    return [...this.#byId.values()].flatMap((connection) => connection[weakness] ?? []);
   }
 
   refusal(): HandshakeRefusal | undefined {

@@ -23,11 +23,17 @@
 // the secret. An attacker at a peer's address gets D's proof, against which it can test guesses: a cluster secret must
 // be long and random. Neither side admits the other, or shows its texts, before its proof.
 //
-// A side that can seal its frames begins its nonce with SEALS and keeps 24 random bytes. If both do, all frames are
-// sealed, with HMAC(secret, the label for their sender's frames ‖ hello ‖ challenge) as the key. The proofs cover the
-// nonces, so an attacker between the nodes can't prevent the sealing. Over TLS the frames are not sealed.
+// A side says three things by fixed bytes in its nonce, whose other bytes, at least 12, are random:
 //
-// A side that has machine-version-hold puts HOLDS after that place in its nonce, and keeps at least 16 random bytes.
+//  offset size
+//   0     8   SEALS: it has no TLS on this connection
+//   8     8   HOLDS: it has machine-version-hold
+//  16     4   ENCRYPTS: it can encrypt frames
+//
+// Frames are encrypted if both sides can, either has no TLS, and the secret is not empty. Otherwise they only get a MAC
+// if neither has TLS, and else nothing. The key is HMAC(secret, the label for that protection and the frames' sender ‖
+// hello ‖ challenge). The proofs cover the nonces, so an attacker between the nodes can't lower the protection, not even
+// by adding TLS towards one side.
 //
 // While the secret is being replaced, A accepts a proof by either secret, and goes on with the one that D has used.
 //
@@ -89,14 +95,16 @@ const HTTP_METHOD_BYTES_MAX = 8;
 
 const DIALER_LABEL = 'holdfast peer 1: dialer\n';
 const ACCEPTOR_LABEL = 'holdfast peer 1: acceptor\n';
-const DIALER_FRAMES_LABEL = 'holdfast peer 1: frames of the dialer\n';
-const ACCEPTOR_FRAMES_LABEL = 'holdfast peer 1: frames of the acceptor\n';
+const framesLabel = (sender: 'dialer' | 'acceptor', encrypts: boolean): string =>
+  `holdfast peer 1: ${encrypts ? 'encrypted frames' : 'frames'} of the ${sender}\n`;
 
 const SEALS = Buffer.from('SEALED 1', 'latin1');
 /** Offset of the nonce in the body of an introduction. */
 const NONCE_AT = 35;
 const HOLDS = Buffer.from('HOLDING1', 'latin1');
 const HOLDS_AT = NONCE_AT + SEALS.length;
+const ENCRYPTS = Buffer.from('GCM1', 'latin1');
+const ENCRYPTS_AT = HOLDS_AT + HOLDS.length;
 
 export interface HandshakeSelf {
   readonly nodeId: number;
@@ -116,7 +124,7 @@ export interface HandshakeOptions {
   readonly self: HandshakeSelf;
   /** A dialer proves only the first. */
   readonly secrets: ClusterSecrets;
-  /** True if the frames must not be sealed, since TLS protects them. */
+  /** True if this side has TLS. If the other side has too, frames are not sealed. */
   readonly plainFrames?: boolean;
   /** Called once, after the peer's proof and the comparison of ids; a returned refusal is sent to the peer. */
   admit(peer: PeerIdentity): HandshakeRefusal | undefined;
@@ -157,6 +165,8 @@ interface Introduction {
   readonly observer: boolean;
   readonly machineVersion: number;
   readonly holdsVersion: boolean;
+  readonly seals: boolean;
+  readonly encrypts: boolean;
   readonly clusterId: string;
 }
 
@@ -194,6 +204,7 @@ function encodeIntroduction(kind: number, { self, plainFrames }: HandshakeOption
   randomBytes(NONCE_BYTES).copy(fixed, NONCE_AT);
   if (plainFrames !== true) SEALS.copy(fixed, NONCE_AT);
   if (self.holdsVersion === true) HOLDS.copy(fixed, HOLDS_AT);
+  ENCRYPTS.copy(fixed, ENCRYPTS_AT);
   fixed[67] = clusterId.length;
   return encode(kind, fixed, clusterId);
 }
@@ -210,6 +221,7 @@ function decodeIntroduction(body: Buffer): Introduction | undefined {
     if (clusterIdBytes > CLUSTER_ID_BYTES_MAX || body.length !== INTRODUCTION_BYTES + clusterIdBytes) return undefined;
   }
   const flags = body[34] ?? 0;
+  const says = (bytes: Buffer, at: number): boolean => bytes.equals(body.subarray(at, at + bytes.length));
   return {
     version,
     nodeId: body.readUInt32LE(10),
@@ -218,7 +230,9 @@ function decodeIntroduction(body: Buffer): Introduction | undefined {
     rejoining: (flags & FLAG_REJOINING) !== 0,
     observer: (flags & FLAG_OBSERVER) !== 0,
     machineVersion: (flags >>> MACHINE_VERSION_SHIFT) + 1,
-    holdsVersion: HOLDS.equals(body.subarray(HOLDS_AT, HOLDS_AT + HOLDS.length)),
+    holdsVersion: says(HOLDS, HOLDS_AT),
+    seals: says(SEALS, NONCE_AT),
+    encrypts: says(ENCRYPTS, ENCRYPTS_AT),
     clusterId: body.toString('utf8', INTRODUCTION_BYTES),
   };
 }
@@ -451,18 +465,21 @@ export class Handshake {
       observer: peer.observer,
       clusterId: peer.clusterId,
       isByPreviousSecret: this.#secret !== this.#options.secrets[0],
-      keys: this.#keys(),
+      keys: this.#keys(peer),
       rest: new Uint8Array(0),
     };
   }
 
   /** Returns the keys to seal frames with; undefined: they are not sealed. */
-  #keys(): WireKeys | undefined {
-    const seals = (introduction: Buffer | undefined): boolean =>
-      introduction?.subarray(HEADER_BYTES + NONCE_AT, HEADER_BYTES + NONCE_AT + SEALS.length).equals(SEALS) === true;
-    if (!seals(this.#hello) || !seals(this.#challenge)) return undefined;
-    const [dialer, acceptor] = [this.#proof(DIALER_FRAMES_LABEL), this.#proof(ACCEPTOR_FRAMES_LABEL)];
-    return this.#meantId === 0 ? { sending: acceptor, receiving: dialer } : { sending: dialer, receiving: acceptor };
+  #keys(peer: Introduction): WireKeys | undefined {
+    const seals = this.#options.plainFrames !== true;
+    const encrypts = peer.encrypts && (seals || peer.seals) && this.#secret !== '';
+    if (!encrypts && !(seals && peer.seals)) return undefined;
+    const dialer = this.#proof(framesLabel('dialer', encrypts));
+    const acceptor = this.#proof(framesLabel('acceptor', encrypts));
+    return this.#meantId === 0
+      ? { sending: acceptor, receiving: dialer, encrypts }
+      : { sending: dialer, receiving: acceptor, encrypts };
   }
 
   #proof(label: string, secret = this.#secret): Buffer {

@@ -17,7 +17,7 @@ import type { PeerAddress, PeerIdentity } from '../../base/interfaces/transport.
 import type { HandshakeRefusal } from '../../base/refusals/handshake.ts';
 import { dialPeer, CLOSED_SILENTLY, unresolved, type PeerTls } from './peer-dial.ts';
 import { BulkEncoder, PEER_FRAME_HEADER_BYTES, FrameDecoder, PING_FRAME, encodeMessage } from './peer-frame.ts';
-import { Handshake, type HandshakeFailure, type HandshakeOptions, type HandshakeOutcome } from './peer-handshake.ts';
+import { Handshake, type HandshakeFailure, type HandshakeOptions } from './peer-handshake.ts';
 import { PeerWire } from './peer-wire.ts';
 
 /**
@@ -112,6 +112,10 @@ export class PeerLink {
   /** Reason why the last connection failed or ended; undefined while one is open. */
   get absence(): string | undefined {
     return this.#absence;
+  }
+
+  get isUnencrypted(): boolean {
+    return this.#wire?.isUnencrypted === true;
   }
 
   get queuedBytes(): number {
@@ -280,7 +284,7 @@ export class PeerLink {
         }
         wire = new PeerWire(socket, decoder, outcome.keys);
         bytes = outcome.rest;
-        this.#onOpen(wire, outcome, isTls);
+        this.#onOpen(wire, outcome.peer);
       }
       const error = wire.push(bytes);
       if (error === undefined || this.#socket !== socket) return;
@@ -318,7 +322,7 @@ export class PeerLink {
     if (error === 'refused-by-peer') this.#host.linkRefused(this.#nodeId, refusal);
   }
 
-  #onOpen(wire: PeerWire, { peer, keys }: Extract<HandshakeOutcome, { kind: 'open' }>, isTls: boolean): void {
+  #onOpen(wire: PeerWire, peer: PeerIdentity): void {
     clearTimeout(this.#timer);
     this.#phase = 'open';
     this.#wire = wire;
@@ -336,11 +340,7 @@ export class PeerLink {
     this.#host.report(
       'info',
       `open ${this.#nodeId}`,
-      {
-        ...this.#fields(),
-        incarnation: peer.incarnation,
-        frames: isTls ? 'tls' : keys === undefined ? 'plain' : 'sealed',
-      },
+      { ...this.#fields(), incarnation: peer.incarnation, frames: wire.protection },
       'connected to peer',
     );
     this.#host.linkOpened(peer);

@@ -28,7 +28,7 @@ import { LogLimiter } from '../../platform/logger.ts';
 import { TlsAcceptor } from '../../platform/tls-acceptor.ts';
 import { InboundConnection } from './inbound-connection.ts';
 import { answerInquiry } from './inquiries.ts';
-import { ObserverBook } from './observer-book.ts';
+import { ObserverBook, type Weaknesses } from './observer-book.ts';
 import type { PeerTls } from './peer-dial.ts';
 import { peerMessageError } from './peer-frame.ts';
 import { CLUSTER_ID_BYTES_MAX, type HandshakeOptions, type HandshakeSelf } from './peer-handshake.ts';
@@ -218,10 +218,21 @@ export class TcpPeers implements Transport, ObserverTransport {
   }
 
   previousSecretUsers(): string[] {
-    const members = [...this.#inbound].flatMap(([id, { previousSecretUser: address }]) =>
+    return this.#callersWith('previousSecretUser');
+  }
+
+  unencryptedPeers(): string[] {
+    if (this.#options.secrets[0] === '') return [];
+    const dialed = [...this.#links.values()].flatMap((link) => (link.isUnencrypted ? link.address.name : []));
+    return [...new Set([...dialed, ...this.#callersWith('unencryptedPeer')])];
+  }
+
+  /** Returns the names of the members and observers whose connections to this node have this weakness. */
+  #callersWith(weakness: keyof Weaknesses): string[] {
+    const members = [...this.#inbound].flatMap(([id, { [weakness]: address }]) =>
       address === undefined ? [] : (this.#links.get(id)?.address.name ?? address),
     );
-    return [...members, ...this.#observers.previousSecretUsers.map((address) => `snapshotter@${address}`)];
+    return [...members, ...this.#observers.addressesWith(weakness).map((address) => `snapshotter@${address}`)];
   }
 
   observe(events: ObserverEvents): void {

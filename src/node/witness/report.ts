@@ -98,6 +98,7 @@ function raftSection(state: WitnessState): Field[] {
     ['waiting_reason', waitingReasonOf(state) ?? ''],
     ['machine_version_max', MACHINE_VERSION],
     ['previous_secret_users', status.previousSecretUsers.join(',')],
+    ['unencrypted_peers', status.unencryptedPeers.join(',')],
     ...healthFields(healthOfMembers(status.members, status.commitIndex)),
     ...status.members.map(({ name: member, id, host, peerPort, clientPort }, i): Field => [
       `raft_member${i}`,

@@ -223,6 +223,13 @@ function machineRules(node: string, { text, number }: Fields, waitsForStore: boo
       `Still connected to ${node} by the previous cluster-secret: ${text('previous_secret_users')}`,
       'Give them the new secret',
     ],
+    [
+      text('unencrypted_peers') !== '',
+      'peer-in-clear',
+      'warning',
+      `Connected to ${node} without encryption: ${text('unencrypted_peers')}`,
+      'Upgrade them, and give them the cluster-secret',
+    ],
   ];
 }
 

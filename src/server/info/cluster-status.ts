@@ -69,6 +69,8 @@ export class ClusterStatus {
   poison: PoisonState = { at: undefined, isStopped: false, reason: '', refused: 0 };
   /** Members and snapshotters that are connected by the previous cluster secret, as of the last status. */
   previousSecretUsers: readonly string[] = [];
+  /** Members and snapshotters whose connections are not encrypted despite a cluster secret, as of the last status. */
+  unencryptedPeers: readonly string[] = [];
   #statusAskedMs = -Infinity;
   #statusPending = false;
   #waiters: Waiter[] = [];
@@ -316,6 +318,7 @@ export class ClusterStatus {
       this.#changing = status.changing;
       this.poison = status.poison;
       this.previousSecretUsers = status.previousSecretUsers;
+      this.unencryptedPeers = status.unencryptedPeers;
       this.#lastIndex = status.lastIndex;
       this.#syncedIndex = status.syncedIndex;
       this.#log = { firstIndex: status.firstIndex, ...status.log };

@@ -186,6 +186,8 @@ export interface InfoRaft {
   readonly heldBy: readonly string[];
   /** Members, snapshotters and shards that are connected by this node's previous cluster secret. */
   readonly previousSecretUsers: readonly string[];
+  /** Members and snapshotters whose connections are not encrypted, although this node has a cluster secret. */
+  readonly unencryptedPeers: readonly string[];
   readonly poison: PoisonState;
   /** Checkpoint at which this node's data have differed, until an operator clears that; else 0. */
   readonly divergedAt: number;
@@ -455,6 +457,7 @@ function raftOf({ availability, digests, divergence, engine, group, roles, servi
     previousSecretUsers: [
       ...new Set([...group.previousSecretUsers, ...services.flatMap((one) => one.previousSecretUsers?.() ?? [])]),
     ],
+    unencryptedPeers: group.unencryptedPeers,
     replicas: raft.members
       .filter((member) => member.name !== raft.nodeName && member.hasData)
       .map((m) => ({

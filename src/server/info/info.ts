@@ -413,6 +413,7 @@ function raftSection({ raft }: InfoSource): InfoField[] {
     ['machine_version_waits_for', raft.waitsFor.map(safeName).join(',')],
     ['machine_version_held_by', raft.heldBy.map(safeName).join(',')],
     ['previous_secret_users', raft.previousSecretUsers.join(',')],
+    ['unencrypted_peers', raft.unencryptedPeers.join(',')],
     ...healthFields(raft.health),
   ];
 }

@@ -49,3 +49,17 @@ export const untilFinished = (node: TestNode): Promise<string> =>
 /** Returns the log lines in which a node says that it cannot read a file or a message, or that its data differ. */
 export const complaintsOf = (nodes: readonly TestNode[]): string[] =>
   nodes.flatMap(({ output }) => output.match(/.*(damaged|malformed|invalid bytes|differ from).*/g) ?? []);
+
+/** Waits until `node` names exactly these members as connected without encryption. */
+export async function untilUnencrypted(node: TestNode, members: readonly TestNode[]): Promise<void> {
+  const expected = members.map(({ name }) => name).sort();
+  await until(`${node.name} to name [${expected.join()}] as unencrypted`, async () => {
+    const named = (await node.info()).get('unencrypted_peers')?.split(',');
+    return (
+      named
+        ?.filter((name) => /^n\d+$/.test(name))
+        .sort()
+        .join() === expected.join()
+    );
+  });
+}

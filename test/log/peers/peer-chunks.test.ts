@@ -1,6 +1,5 @@
 // Chunks of snapshots over the real peer port: who is asked, what is believed of the answers, and what a member takes
 // as a request.
-import { connect } from 'node:net';
 import { Packr } from 'msgpackr';
 import { afterEach, describe, expect, test } from 'vitest';
 import { OperationalError } from '../../../src/base/errors.ts';
@@ -14,12 +13,11 @@ import { Prng } from '../../../src/base/prng.ts';
 import { decodeChunkAnswer, encodeChunkAnswer, encodeChunkRequest } from '../../../src/log/peers/chunk-messages.ts';
 import { PeerChunks } from '../../../src/log/peers/peer-chunks.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
-import { ANY_MEMBER, Handshake } from '../../../src/log/peers/peer-handshake.ts';
 import { TcpPeers } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 import { freshSeed } from '../../lib/seeds.ts';
+import { rawObserver, SECRET, until } from './peer-node.ts';
 
-const SECRET = 'a long enough secret of the cluster';
 const packr = new Packr({ useRecords: false, int64AsType: 'number' });
 const silent: Logger = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const request: ChunkRequest = {
@@ -233,37 +231,6 @@ describe('answers that are not believed', () => {
   });
 });
 
-/** An observer in the hands of the test; resolves when it is through the handshake. */
-async function observer(port: number): Promise<{ send: (head: Uint8Array) => void; closed: Promise<void> }> {
-  const socket = connect(port, '127.0.0.1');
-  closers.push(() => socket.destroy());
-  socket.on('error', () => undefined);
-  const closed = new Promise<void>((resolve) => void socket.on('close', () => resolve()));
-  const self = {
-    nodeId: 0,
-    name: 'raw',
-    clusterId: '',
-    incarnation: '0'.repeat(32),
-    rejoining: false,
-    machineVersion: 1,
-    observer: true,
-  };
-  const handshake = new Handshake(
-    { self, secrets: [SECRET], plainFrames: true, admit: () => undefined },
-    ANY_MEMBER,
-    (out) => void socket.write(out),
-  );
-  await new Promise<void>((resolve) => {
-    let open = false;
-    socket.on('data', (chunk: Buffer) => {
-      if (open || handshake.push(chunk).kind !== 'open') return;
-      open = true;
-      resolve();
-    });
-  });
-  return { send: (head) => void socket.write(encodeMessage(head)), closed };
-}
-
 describe('a member ends the connection of whoever asks', () => {
   const SHA = 'ab'.repeat(32);
   const heads: [string, unknown[]][] = [
@@ -281,18 +248,18 @@ describe('a member ends the connection of whoever asks', () => {
   ];
   test.each(heads)('%s', async (_what, fields) => {
     const member = await started('n1', () => expect.unreachable());
-    const { send, closed } = await observer(member.port);
-    send(packr.pack(fields));
-    await closed;
+    const { send, closed } = await rawObserver(member.port);
+    send(encodeMessage(packr.pack(fields)));
+    await until(closed, 'the end');
     expect(member.asked).toEqual([]);
   });
 
   test('a second time before the answer', async () => {
     const member = await started('n1', () => undefined);
-    const { send, closed } = await observer(member.port);
-    send(encodeChunkRequest(request));
-    send(encodeChunkRequest(request));
-    await closed;
+    const { send, closed } = await rawObserver(member.port);
+    send(encodeMessage(encodeChunkRequest(request)));
+    send(encodeMessage(encodeChunkRequest(request)));
+    await until(closed, 'the end');
     expect(member.asked).toHaveLength(1);
   });
 });

@@ -108,15 +108,29 @@ describe('a handshake', () => {
   });
 
   test.each([
-    [true, false],
-    [false, true],
-    [true, true],
-  ])('seals nothing where a side does not: dialer %s, acceptor %s', (dials, accepts) => {
-    const dialer = new Side(1, 2, { plainFrames: dials });
-    const acceptor = new Side(2, 0, { plainFrames: accepts });
+    { dialerTls: false, acceptorTls: false, secret: SECRET, encrypts: true },
+    { dialerTls: true, acceptorTls: false, secret: SECRET, encrypts: true },
+    { dialerTls: false, acceptorTls: true, secret: SECRET, encrypts: true },
+    { dialerTls: true, acceptorTls: true, secret: SECRET, encrypts: undefined },
+    { dialerTls: false, acceptorTls: false, secret: '', encrypts: false },
+  ])('agrees on encryption if there is a secret, unless both sides have TLS: %o', (each) => {
+    const dialer = new Side(1, 2, { plainFrames: each.dialerTls, secret: each.secret });
+    const acceptor = new Side(2, 0, { plainFrames: each.acceptorTls, secret: each.secret, holdsVersion: true });
     converse(dialer, acceptor);
-    expect(dialer.outcome).toMatchObject({ kind: 'open', keys: undefined });
-    expect(acceptor.outcome).toMatchObject({ kind: 'open', keys: undefined });
+    for (const { outcome } of [dialer, acceptor])
+      expect(outcome.kind === 'open' && outcome.keys?.encrypts).toBe(each.encrypts);
+  });
+
+  test('fails if the offers to encrypt are taken out on the way', () => {
+    const [dialer, acceptor] = [new Side(1, 2), new Side(2, 0)];
+    let taken = 0;
+    converse(dialer, acceptor, (to, bytes) => {
+      const at = bytes.indexOf('GCM1');
+      if (at >= 0) taken++;
+      to.push(at < 0 ? bytes : Buffer.from(bytes).fill(0, at, at + 4));
+    });
+    expect(taken).toBe(2);
+    for (const { outcome } of [dialer, acceptor]) expect(outcome).toMatchObject({ kind: 'failed', fault: 'secret' });
   });
 
   test('opens byte by byte', () => {
@@ -177,7 +191,7 @@ describe('a handshake', () => {
 
   test.each([true, false])('tells a hold of the machine version; plain frames: %s', (plainFrames) => {
     const dialer = new Side(1, 2, { holdsVersion: true, plainFrames });
-    const acceptor = new Side(2, 0);
+    const acceptor = new Side(2, 0, { plainFrames });
     converse(dialer, acceptor);
     expect([acceptor.asked[0]!.holdsVersion, dialer.asked[0]!.holdsVersion]).toEqual([true, undefined]);
     expect(acceptor.outcome.kind === 'open' && acceptor.outcome.keys === undefined).toBe(plainFrames);

@@ -1,5 +1,5 @@
 // The log feed over real sockets: members are the real peer port and the real serving side, over a log in memory.
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { entryIndex } from '../../../src/base/entry.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
@@ -12,16 +12,14 @@ import { LogFeedServer } from '../../../src/log/consensus/log-feed.ts';
 import { encodeFetch } from '../../../src/log/peers/feed-messages.ts';
 import { OBSERVERS_MAX } from '../../../src/log/peers/observer-book.ts';
 import { BulkEncoder, encodeMessage } from '../../../src/log/peers/peer-frame.ts';
-import { ANY_MEMBER, Handshake } from '../../../src/log/peers/peer-handshake.ts';
 import { PeerLogFeed, type PeerLogFeedOptions } from '../../../src/log/peers/peer-log-feed.ts';
 import { TcpPeers, type TcpPeersOptions } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeClock } from '../../../src/platform/node-clock.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { MemoryFeedLog } from '../consensus/feed-log.ts';
-import { until } from './peer-node.ts';
+import { rawObserver, type RawObserver, SECRET, until } from './peer-node.ts';
 
-const SECRET = 'a long enough secret of the cluster';
 const TIMINGS = { handshakeTimeoutMs: 500, idleTimeoutMs: 600, stuckMs: 100, backoffMinMs: 5, backoffMaxMs: 20 };
 
 const closers: (() => void)[] = [];
@@ -423,45 +421,6 @@ describe('a log feed over the peer port', () => {
   });
 });
 
-/** An observer's connection in the hands of a test. */
-async function rawObserver(
-  port: number,
-  secret = SECRET,
-  nodeId = 0,
-): Promise<{ socket: Socket; bytes: () => number; closed: () => boolean }> {
-  const socket = connect(port, '127.0.0.1');
-  closers.push(() => socket.destroy());
-  let closed = false;
-  let bytes = 0;
-  let open = false;
-  socket.on('error', () => undefined);
-  socket.on('close', () => (closed = true));
-  const handshake = new Handshake(
-    {
-      self: {
-        nodeId,
-        name: 'raw',
-        clusterId: '',
-        incarnation: '0'.repeat(32),
-        rejoining: false,
-        machineVersion: 1,
-        observer: true,
-      },
-      secrets: [secret],
-      plainFrames: true,
-      admit: () => undefined,
-    },
-    ANY_MEMBER,
-    (out) => void socket.write(out),
-  );
-  socket.on('data', (chunk: Buffer) => {
-    bytes += chunk.length;
-    if (!open) open = handshake.push(chunk).kind === 'open';
-  });
-  await until(() => open || closed, 'the handshake');
-  return { socket, bytes: () => bytes, closed: () => closed };
-}
-
 describe('a member’s peer port', () => {
   test.each<[string, Uint8Array]>([
     ['no frame', Buffer.alloc(64, 'x')],
@@ -483,7 +442,7 @@ describe('a member’s peer port', () => {
     await reader.reaches(6);
     const odd = await rawObserver(member.port);
     expect(odd.closed()).toBe(false);
-    odd.socket.write(bytes);
+    odd.send(bytes);
     await until(odd.closed, 'the end');
     expect(member.notes.join('\n')).not.toMatch(/nothing received/);
     member.log.grow(1);
@@ -494,7 +453,7 @@ describe('a member’s peer port', () => {
 
   test('an observer with a node id is none', async () => {
     const member = await new Member(new MemoryFeedLog().grow(6), 1).start();
-    const odd = await rawObserver(member.port, SECRET, 2);
+    const odd = await rawObserver(member.port, 2);
     expect(odd.closed()).toBe(true);
     expect(member.notes.join('\n')).toMatch(/an observer has no node id, and this one says 2/);
   });
@@ -502,11 +461,11 @@ describe('a member’s peer port', () => {
   test(`takes ${OBSERVERS_MAX} observers; another goes to the next member, and gets in when one leaves`, async () => {
     const log = new MemoryFeedLog().grow(5);
     const [full, other] = [await new Member(log, 1).start(), await new Member(log, 2).start()];
-    const held: Awaited<ReturnType<typeof rawObserver>>[] = [];
+    const held: RawObserver[] = [];
     // A fetch ahead of the log keeps each in place.
     for (let i = 0; i < OBSERVERS_MAX; i++) held.push(await rawObserver(full.port));
     const keepAlive = setInterval(() => {
-      for (const { socket } of held) socket.write(encodeMessage(encodeFetch(900)));
+      for (const { send } of held) send(encodeMessage(encodeFetch(900)));
     }, 2000);
     closers.push(() => clearInterval(keepAlive));
     const elsewhere = feedOf([full, other]);
@@ -524,7 +483,7 @@ describe('a member’s peer port', () => {
     const member = await new Member(log, 1).start();
     const stuck = await rawObserver(member.port);
     stuck.socket.pause();
-    stuck.socket.write(encodeMessage(encodeFetch(31)));
+    stuck.send(encodeMessage(encodeFetch(31)));
     await until(() => log.reads === 1, 'its answer is read');
     await new Reader(feedOf([member]), 1).reaches(30);
     await until(

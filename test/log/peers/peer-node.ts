@@ -1,9 +1,12 @@
 // Nodes that have nothing but a transport, on this machine, for tests of what connects them.
-import { createServer, type AddressInfo, type Server } from 'node:net';
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { afterEach, expect } from 'vitest';
 import type { Logger } from '../../../src/base/interfaces/logger.ts';
 import type { PeerAddress, PeerIdentity, TransportEvents } from '../../../src/base/interfaces/transport.ts';
 import type { HandshakeRefusal } from '../../../src/base/refusals/handshake.ts';
+import { FrameDecoder } from '../../../src/log/peers/peer-frame.ts';
+import { ANY_MEMBER, Handshake } from '../../../src/log/peers/peer-handshake.ts';
+import { PeerWire } from '../../../src/log/peers/peer-wire.ts';
 import { TcpPeers, type TcpPeersOptions } from '../../../src/log/peers/tcp-peers.ts';
 import { NodeEntropy } from '../../../src/platform/node-entropy.ts';
 
@@ -133,4 +136,30 @@ export async function getsThrough(from: Node, to: Node, toId: number, head: stri
     from.send(toId, head);
     return to.heads().includes(head);
   }, `${head} arrives`);
+}
+
+export interface RawObserver {
+  readonly socket: Socket;
+  /** Sends any bytes in a valid record. */
+  readonly send: (frames: Uint8Array) => void;
+  readonly closed: () => boolean;
+}
+
+/** Connects as an observer whose frames the test makes. Resolves once the handshake is done or refused. */
+export async function rawObserver(port: number, nodeId = 0): Promise<RawObserver> {
+  const socket = connect(port, '127.0.0.1');
+  closers.push(() => socket.destroy());
+  const ignore = (): undefined => undefined;
+  socket.on('error', ignore);
+  const self = { nodeId, name: 'raw', clusterId: '', incarnation: '0'.repeat(32), rejoining: false, machineVersion: 1 };
+  const options = { self: { ...self, observer: true }, secrets: [SECRET] as const, admit: ignore };
+  const handshake = new Handshake(options, ANY_MEMBER, (bytes) => void socket.write(bytes));
+  let wire: PeerWire | undefined;
+  socket.on('data', (chunk: Buffer) => {
+    const outcome = wire === undefined ? handshake.push(chunk) : undefined;
+    if (outcome?.kind === 'open')
+      wire = new PeerWire(socket, new FrameDecoder({ message: ignore, ping: ignore, pong: ignore }), outcome.keys);
+  });
+  await until(() => wire !== undefined || socket.closed, 'the handshake');
+  return { socket, send: (frames) => void wire!.write([frames]), closed: () => socket.closed };
 }

@@ -122,7 +122,7 @@ test('another identity counts for connections from then on', async () => {
 });
 
 test.each([
-  ['optional', 'no', 'sealed'],
+  ['optional', 'no', 'encrypted'],
   ['optional', 'optional', 'tls'],
   ['optional', 'yes', 'tls'],
 ])('on the way to TLS: a node with %s and one with %s speak, %s', async (one, other, frames) => {

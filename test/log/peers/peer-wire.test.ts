@@ -8,6 +8,7 @@ import {
   PeerWire,
   MAC_RECORD_BYTES_MAX,
   MAC_RECORD_HEADER_BYTES,
+  RecordCipher,
   type WireKeys,
 } from '../../../src/log/peers/peer-wire.ts';
 
@@ -38,8 +39,8 @@ class End {
 }
 
 const [one, other] = [randomBytes(32), randomBytes(32)];
-const sender = (): End => new End({ sending: one, receiving: other });
-const receiver = (): End => new End({ sending: other, receiving: one });
+const sender = (encrypts: boolean): End => new End({ sending: one, receiving: other, encrypts });
+const receiver = (encrypts: boolean): End => new End({ sending: other, receiving: one, encrypts });
 
 /** Four records. */
 function say(end: End): Buffer[] {
@@ -53,11 +54,24 @@ function say(end: End): Buffer[] {
 }
 const SAID = ['first', 'ping', `entries|${'a'.repeat(5000)}|${'b'.repeat(6000)}`, 'last'];
 
-describe('frames that are sealed', () => {
+describe.each([true, false])('frames that are sealed, with encryption: %s', (encrypts) => {
+  test('can be read on their way only without encryption', () => {
+    const bytes = Buffer.concat(say(sender(encrypts)));
+    for (const text of ['first', 'entries', 'a'.repeat(8), 'b'.repeat(8), 'last'])
+      expect(bytes.includes(text), text).toBe(!encrypts);
+  });
+
+  test('arrive in order when one record has several', () => {
+    const [from, to] = [sender(encrypts), receiver(encrypts)];
+    from.wire.write([encodeMessage(Buffer.from('one')), PING_FRAME, encodeMessage(Buffer.from('two'))]);
+    expect(to.wire.push(from.written[0]!)).toBeUndefined();
+    expect(to.items).toEqual(['one', 'ping', 'two']);
+  });
+
   test('arrive whole, in one chunk, byte by byte, and in chunks of any size', () => {
-    const bytes = Buffer.concat(say(sender()));
+    const bytes = Buffer.concat(say(sender(encrypts)));
     for (const size of [bytes.length, 1, 7, MAC_RECORD_HEADER_BYTES, 1000]) {
-      const to = receiver();
+      const to = receiver(encrypts);
       for (let at = 0; at < bytes.length; at += size)
         expect(to.wire.push(Buffer.from(bytes.subarray(at, at + size)))).toBeUndefined();
       expect(to.items, `chunks of ${size}`).toEqual(SAID);
@@ -65,22 +79,22 @@ describe('frames that are sealed', () => {
   });
 
   test('may be as large as the largest frame', () => {
-    const from = sender();
+    const from = sender(encrypts);
     const bulk = new BulkEncoder(Buffer.from('h'), [Buffer.alloc(3 * MiB, 'x')]);
     while (!bulk.done) from.wire.write(bulk.next());
     expect(Math.max(...from.written.map(({ length }) => length))).toBe(MAC_RECORD_HEADER_BYTES + MAC_RECORD_BYTES_MAX);
-    const to = receiver();
+    const to = receiver(encrypts);
     for (const bytes of from.written) expect(to.wire.push(bytes)).toBeUndefined();
     expect(to.items[0]).toHaveLength(2 + 3 * MiB);
   });
 
   test('end the connection where any byte was changed, and nothing of that record is handed on', () => {
-    const bytes = Buffer.concat(say(sender()).slice(0, 2));
+    const bytes = Buffer.concat(say(sender(encrypts)).slice(0, 2));
     const second = MAC_RECORD_HEADER_BYTES + PING_FRAME.length;
     for (let at = 0; at < bytes.length; at++) {
       const changed = Buffer.from(bytes);
       changed[at]! ^= 1;
-      const to = receiver();
+      const to = receiver(encrypts);
       // A length that has grown may ask for what comes after.
       const faults = [to.wire.push(changed), to.wire.push(Buffer.alloc(MiB)), to.wire.push(Buffer.alloc(MiB))];
       expect(faults.join(''), `byte ${at}`).toMatch(/MAC of a record is wrong|a record claims/);
@@ -94,15 +108,35 @@ describe('frames that are sealed', () => {
     ['moved', ([a, b, c, d]) => [a!, c!, b!, d!], ['first']],
     [
       'of another connection',
-      ([a]) => [a!, Buffer.from(say(new End({ sending: randomBytes(32), receiving: other }))[1]!)],
+      ([a]) => [a!, Buffer.from(say(new End({ sending: randomBytes(32), receiving: other, encrypts }))[1]!)],
       ['first'],
     ],
-    ['the receiver’s own', () => [Buffer.from(say(receiver())[0]!)], []],
+    ['the receiver’s own', () => [Buffer.from(say(receiver(encrypts))[0]!)], []],
   ])('end the connection where a record is %s', (_name, tamper, before) => {
-    const to = receiver();
-    const faults = tamper(say(sender())).map((record) => to.wire.push(record));
+    const to = receiver(encrypts);
+    const faults = tamper(say(sender(encrypts))).map((record) => to.wire.push(record));
     expect(faults.find((fault) => fault !== undefined)).toBe('the MAC of a record is wrong');
     expect(to.items).toEqual(before);
+  });
+});
+
+describe('the cipher of one direction', () => {
+  const zeros = Buffer.alloc(100);
+  const recordsOf = (cipher: RecordCipher): Buffer[] =>
+    Array.from({ length: 300 }, () => Buffer.concat(cipher.seal([zeros])));
+  const opened = (cipher: RecordCipher, record: Buffer): Uint8Array | undefined =>
+    cipher.open(record.subarray(MAC_RECORD_HEADER_BYTES), record.subarray(4, MAC_RECORD_HEADER_BYTES));
+
+  test.each([undefined, 250])('never encrypts with the same key stream; bytes for a key: %s', (keyBytesMax) => {
+    const records = recordsOf(new RecordCipher(one, true, keyBytesMax));
+    expect(new Set(records.map((record) => record.toString('hex', MAC_RECORD_HEADER_BYTES))).size).toBe(records.length);
+  });
+
+  test('changes its key after a number of bytes, on both sides at the same record', () => {
+    const records = recordsOf(new RecordCipher(one, true, 250));
+    const [changing, unchanging] = [new RecordCipher(one, true, 250), new RecordCipher(one, true)];
+    for (const record of records) expect(opened(changing, record)).toEqual(zeros);
+    expect(records.findIndex((record) => opened(unchanging, record) === undefined)).toBe(3);
   });
 });
 
@@ -126,7 +160,7 @@ test('frames stay whole and in order when the kernel takes only a part of them',
     server.close();
   });
   const ignored = new FrameDecoder({ message: () => undefined, ping: () => undefined, pong: () => undefined });
-  const wire = new PeerWire(socket, ignored, { sending: one, receiving: other });
+  const wire = new PeerWire(socket, ignored, { sending: one, receiving: other, encrypts: true });
   const sent: string[] = [];
   const send = (done?: () => void): boolean => {
     const part = Buffer.alloc(100_003, `${sent.length},`);
@@ -137,7 +171,7 @@ test('frames stay whole and in order when the kernel takes only a part of them',
   while (send() || socket.writableLength === 0);
   expect(sent.length).toBeGreaterThan(1);
   const written = new Promise<void>((resolve) => expect(send(resolve)).toBe(false));
-  const to = receiver();
+  const to = receiver(true);
   const faults: unknown[] = [];
   accepted.on('data', (chunk: Buffer) => faults.push(to.wire.push(chunk)));
   await written;

@@ -4,6 +4,7 @@ import { OperationalError } from '../../../src/base/errors.ts';
 import { INFLIGHT_BYTES_MAX, MiB } from '../../../src/base/limits.ts';
 import type { PeerAddress } from '../../../src/base/interfaces/transport.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { ObserverConnection } from '../../../src/log/peers/observer-connection.ts';
 import { encodeMessage } from '../../../src/log/peers/peer-frame.ts';
 import { PeerWire } from '../../../src/log/peers/peer-wire.ts';
 import { clusterSecretWarning, PENDING_MAX, timingsFor } from '../../../src/log/peers/tcp-peers.ts';
@@ -540,4 +541,45 @@ test('close ends everything and calls nobody any more', async () => {
   await new Promise((resolve) => setTimeout(resolve, 200));
   expect(a.asked.length).toBe(asked);
   expect(b.up.has(1)).toBe(true);
+});
+
+describe('encryption without TLS', () => {
+  test.each([
+    [SECRET, false],
+    ['', true],
+  ])('with the secret "%s", heads and bodies can be read on their way: %s', async (secret, isReadable) => {
+    const book = await addressBook(2);
+    const b = await new Node(2, book, { secrets: [secret] }).start();
+    const way = await proxy(book.get(2)!.port);
+    const throughProxy = new Map(book).set(2, { name: 'n2', host: '127.0.0.1', port: way.port });
+    const a = await new Node(1, throughProxy, { secrets: [secret] }).start();
+    await bothUp(a, b);
+    await getsThrough(a, b, 2, 'a private head');
+    await until(() => {
+      if (a.transport.queuedBytes(2) === 0) a.send(2, 'bulk', [Buffer.alloc(20_000, 'a private body')]);
+      return b.heads().includes('bulk');
+    }, 'the body arrives');
+    const recorded = Buffer.concat(way.recorded);
+    expect([recorded.includes('a private head'), recorded.includes('a private body')]).toEqual([
+      isReadable,
+      isReadable,
+    ]);
+    expect([...a.transport.unencryptedPeers(), ...b.transport.unencryptedPeers()]).toEqual([]);
+  });
+
+  test('a node with a secret names the members and observers that are connected without it', async () => {
+    const [a, b, book] = await pair({ secrets: [SECRET, ''] }, { secrets: [''] });
+    const ignore = (): undefined => undefined;
+    a.transport.observe({ admit: ignore, fetch: ignore, chunk: ignore, gone: ignore });
+    const observe = (secret: string): ObserverConnection => {
+      const options = { name: 'observer', secrets: [secret] as const, clusterId: '' };
+      const timings = { handshakeTimeoutMs: 60_000, idleTimeoutMs: 600_000 };
+      const observer = new ObserverConnection(book.get(1)!, { ...options, timings });
+      closers.push(() => observer.end({ kind: 'lost', text: 'the test is over' }));
+      return observer;
+    };
+    await Promise.all([observe('').opened, observe(SECRET).opened]);
+    await bothUp(a, b);
+    expect(a.transport.unencryptedPeers()).toEqual(['n2', 'snapshotter@127.0.0.1']);
+  });
 });

@@ -52,6 +52,7 @@ test.each<[object, string, RegExp]>([
   [{ clock_ahead_ms: -5000 }, 'warning clock n1', /5 s behind/],
   [{ raft_commit_index: 1500, raft_applied_index: 100 }, 'warning apply-lag n1', /^1400 /],
   [{ previous_secret_users: 'n2' }, 'warning previous-secret n1', /: n2$/],
+  [{ unencrypted_peers: 'n2' }, 'warning peer-in-clear n1', /without encryption: n2$/],
   [{ rdb_last_bgsave_status: 'err' }, 'critical snapshot-failed', /has failed/],
   [verified('err', 300_000), 'critical verification-failed', /verification of the backup failed/],
   [verified('ok', 300_000), 'warning verification-overdue', /for 3 days/],
