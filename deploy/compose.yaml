@@ -1,9 +1,6 @@
 # Three nodes on one machine, each with its own volume; docs/containers.md explains it.
 #
-#   docker compose -f deploy/compose.yaml up
-#   REDISCLI_AUTH=holdfast redis-cli -p 6379 set greeting hello
-#
-# The default secrets are for a trial. Set both variables before you publish a port beyond 127.0.0.1.
+# It needs a password and a cluster-secret, as variables or in the file .env beside this one.
 name: holdfast
 
 x-node: &node
@@ -16,9 +13,9 @@ x-node: &node
     HOLDFAST_PEERS: n1=n1:16379/6379,n2=n2:16379/6379,n3=n3:16379/6379
     HOLDFAST_DIR: /data
     HOLDFAST_PEER_BIND: 0.0.0.0
-    HOLDFAST_CLUSTER_SECRET: ${HOLDFAST_CLUSTER_SECRET:-a-secret-for-a-trial-only}
+    HOLDFAST_CLUSTER_SECRET: ${HOLDFAST_CLUSTER_SECRET:?set it to the output of openssl rand -hex 32}
     HOLDFAST_MACHINE_VERSION_HOLD: 'yes'
-    HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:-holdfast}
+    HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:?set it to the password for clients}
     # Clients on the host cannot resolve the names in peers.
     HOLDFAST_SHUTDOWN_MOVES_CLIENTS: 'no'
   read_only: true

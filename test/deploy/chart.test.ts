@@ -330,12 +330,24 @@ test("a platform's rules reach every object and every pod", () => {
       spec: {
         affinity: {
           nodeAffinity,
-          podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [away, { weight: 100 }] },
+          podAntiAffinity: {
+            preferredDuringSchedulingIgnoredDuringExecution: [away],
+            requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: 'kubernetes.io/hostname' }],
+          },
         },
       },
     },
     volumeClaimTemplates: [{ metadata: { annotations: { tier: 'gold' } } }],
   });
+});
+
+test('members need different machines, unless a value for trials says otherwise', () => {
+  const rulesOf = (values: object): string[] => {
+    const { affinity } = new Release(values).members[0]!.spec as { affinity?: { podAntiAffinity: object } };
+    return Object.keys(affinity!.podAntiAffinity);
+  };
+  expect(rulesOf({})).toEqual(['requiredDuringSchedulingIgnoredDuringExecution']);
+  expect(rulesOf({ spread: { nodes: 'preferred' } })).toEqual(['preferredDuringSchedulingIgnoredDuringExecution']);
 });
 
 test('only members reach the peer port, and clients reach the port for memcached through the Service', () => {

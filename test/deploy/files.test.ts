@@ -15,7 +15,9 @@ const manifest = JSON.parse(read('package.json')) as { files: string[] };
 test('each node of the compose file has a valid configuration, and a volume of its own', (context) => {
   if (whyMissing(HELM) !== undefined) return context.skip(whyMissing(HELM));
   type Service = { hostname: string; environment: Labels; volumes: string[] };
-  const withDefaults = read('deploy/compose.yaml').replace(/\$\{\w+:-([^}]*)\}/g, '$1');
+  const withDefaults = read('deploy/compose.yaml')
+    .replace(/\$\{\w+:-([^}]*)\}/g, '$1')
+    .replace(/\$\{(\w+):\?[^}]*\}/g, 'given-$1');
   const { services } = parseYaml<{ services: Record<string, Service> }>(withDefaults)[0]!;
   expect(Object.keys(services)).toEqual(['n1', 'n2', 'n3']);
   for (const [name, { hostname, environment, volumes }] of Object.entries(services)) {
@@ -25,7 +27,9 @@ test('each node of the compose file has a valid configuration, and a volume of i
     });
     const { values } = loadConfig(files, undefined, []);
     expect(values).toMatchObject({ 'node-id': name, 'peer-bind': ['0.0.0.0'], 'shutdown-moves-clients': 'no' });
-    expect(values.requirepass).not.toBe('');
+    // The file has no secret of its own, and demands both.
+    expect(values.requirepass).toBe('given-HOLDFAST_REQUIREPASS');
+    expect(values['cluster-secret']).toBe('given-HOLDFAST_CLUSTER_SECRET');
     expect(values.peers.map(({ host }) => host)).toEqual(Object.keys(services));
     expect(volumes).toEqual([`${name}:${values.dir}`]);
   }

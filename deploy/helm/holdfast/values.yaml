@@ -103,9 +103,10 @@ resources:
   requests: { cpu: 500m, memory: 2Gi }
   limits: { memory: 2Gi }
 
-# Keeps the members of a shard apart: required, preferred or none.
+# Keeps the members of a shard apart: required, preferred or none. Members on one machine fail together, so set
+# `nodes: preferred` only for a trial on fewer machines than members.
 spread:
-  nodes: preferred
+  nodes: required
   zones: preferred
 
 # Lets a drain take only one member of a shard at a time.
