@@ -7,11 +7,15 @@
  */
 export type ClusterSecrets = readonly [current: string, previous?: string];
 
+/** Value of cluster-secret-previous while a cluster gets its first secret: peers without one are still let in. */
+export const NO_SECRET = 'none';
+
 export function clusterSecretsOf(
   values: Readonly<Record<'cluster-secret' | 'cluster-secret-previous', string>>,
 ): ClusterSecrets {
   const { 'cluster-secret': current, 'cluster-secret-previous': previous } = values;
-  return previous === '' || previous === current ? [current] : [current, previous];
+  const old = previous === NO_SECRET ? '' : previous;
+  return previous === '' || old === current ? [current] : [current, old];
 }
 
 /** Returns the secrets for the next try after the first of these was refused; undefined: none is left. */

@@ -22,7 +22,7 @@ export function addressOf(text: string): Endpoint {
     : { host: '127.0.0.1', port: 0 };
 }
 
-const LOOPBACK = /^(127\.|::1$|localhost$)/;
+export const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 /** Returns the host of a member whose group was reached at `reached`. A loopback address means that machine. */
 export const hostSeenAt = (host: string, reached: string): string =>

@@ -119,12 +119,15 @@ export function findingsOf(facts: Facts): Finding[] {
   ].flatMap((check) => check(facts));
 }
 
-function configuration({ values, file, passedOver }: Facts): Finding[] {
+function configuration({ values, file, passedOver, directory: { identity } }: Facts): Finding[] {
   const check = 'configuration';
+  const members = Math.max(values.peers.length, typeof identity === 'object' ? identity.members.length : 0);
+  const makesOwnSecret = members <= 1 && values['cluster-secret'] === '';
   const hasPeers = values['peer-port'] !== 0 || values.peers.length > 0;
-  const warning = hasPeers
-    ? clusterSecretWarning(values['cluster-secret'], values['peer-bind'][0] ?? '127.0.0.1')
-    : undefined;
+  const warning =
+    hasPeers && !makesOwnSecret
+      ? clusterSecretWarning(values['cluster-secret'], values['peer-bind'][0] ?? '127.0.0.1')
+      : undefined;
   const rest = passedOver.length === 0 ? '' : `; ignored Redis directives: ${passedOver.join(', ')}`;
   return [
     ok(check, `${file ?? 'the command line and the defaults'} can be used${rest}`),

@@ -1,8 +1,9 @@
 // Runs `holdfast init`: makes a node's data directory, once in its life. `serve` never makes one, so no node
 // starts a new cluster by mistake because its disk was not mounted.
 import path from 'node:path';
+import { LOOPBACK } from '../base/endpoint.ts';
 import { OperationalError } from '../base/errors.ts';
-import { parseAddress } from '../client/resp-client.ts';
+import { errorOf, parseAddress, type RespAddress, RespClient, textOf } from '../client/resp-client.ts';
 import { initDataDir } from '../log/disk/data-dir.ts';
 import { hasNode } from '../log/disk/empty-dir.ts';
 import type { DataDirIdentity } from '../log/disk/identity-file.ts';
@@ -10,11 +11,12 @@ import { storedMembers } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
 import { newDirectoryOf } from '../node/new-directory.ts';
+import { isSecretGiven, settleOwnSecret, writeOwnSecret } from '../node/own-secret.ts';
 import { nodeLogin, tlsOf } from '../node/snapshotter/members.ts';
 import { demandMeantNodeStore } from '../node/store-spelling.ts';
 import type { LoadedConfig } from '../server/config/config-file.ts';
 import { peerPortOf } from '../server/config/directives.ts';
-import { askCluster, type KnownMember } from './members-command.ts';
+import { askCluster, fieldsOf, type KnownMember } from './members-command.ts';
 
 /** Refuses a store that `serve` would refuse, before the directory is made. */
 function checkedConfig(file: string | undefined, directives: readonly string[]): LoadedConfig {
@@ -29,12 +31,26 @@ export function init(file: string | undefined, directives: readonly string[], re
   const dir = path.resolve(loaded.values.dir);
   const rejoinReason = rejoin ? 'holdfast init --rejoin yes' : undefined;
   // A directory with a node is refused for that reason.
-  return initDataDir(dir, { ...newDirectoryOf(loaded, rejoin || hasNode(dir) ? [] : [dir]), rejoinReason });
+  const identity = initDataDir(dir, { ...newDirectoryOf(loaded, rejoin || hasNode(dir) ? [] : [dir]), rejoinReason });
+  settleOwnSecret(loaded, identity.members.length, (error) => {
+    throw new OperationalError('DATA_DIR', `${dir} cannot be written: ${error}`);
+  });
+  return identity;
+}
+
+/** Returns the secret of a member on this machine; '' if it has none, or does not show it to this user. */
+async function secretAt(member: RespAddress): Promise<string> {
+  if (!LOOPBACK.test(member.host)) return '';
+  using client = await RespClient.connect(member);
+  const reply = await client.send(['CONFIG', 'GET', 'cluster-secret']);
+  const secret = errorOf(reply) === undefined ? fieldsOf(reply).get('cluster-secret') : undefined;
+  return secret === undefined ? '' : textOf(secret);
 }
 
 /**
  * Makes the directory of a node that was added later (HOLDFAST ADDNODE), or of any member of a cluster whose members
- * have changed. Asks the member at `through`.
+ * have changed. Asks the member at `through`, also for its cluster-secret if this node has none: a cluster that has
+ * grown from a single node may have a secret that no configuration names.
  */
 export async function join(
   file: string | undefined,
@@ -42,12 +58,10 @@ export async function join(
   through: string,
   rejoin: boolean,
 ): Promise<DataDirIdentity> {
-  const { values } = checkedConfig(file, directives);
-  const { clusterId, members } = await askCluster({
-    ...parseAddress(through, ''),
-    ...nodeLogin(values),
-    tls: tlsOf(values),
-  });
+  const loaded = checkedConfig(file, directives);
+  const { values } = loaded;
+  const asked = { ...parseAddress(through, ''), ...nodeLogin(values), tls: tlsOf(values) };
+  const { clusterId, members } = await askCluster(asked);
   const name = values['node-id'];
   const self = members.find((member) => member.name === name);
   if (self === undefined) {
@@ -78,13 +92,16 @@ export async function join(
         'to rejoin the cluster',
     );
   }
-  return joinWith(
+  const secret = isSecretGiven(loaded) ? '' : await secretAt(asked);
+  const identity = joinWith(
     path.resolve(values.dir),
     clusterId,
     members,
     { ...self, hasData: values['member-data'] },
     rejoin ? 'holdfast init --rejoin yes' : undefined,
   );
+  if (secret !== '') writeOwnSecret(values.dir, secret);
+  return identity;
 }
 
 /** `rejoinReason`: this member had another directory before. */

@@ -3,6 +3,7 @@
 import { demandNodeVersion } from '../../scripts/node-version.mjs';
 import { errorText, OperationalError } from '../base/errors.ts';
 import { featureCommandNamed } from '../features/all-cli.ts';
+import { takeArguments } from '../node/secret-args.ts';
 import { VERSION } from '../node/version.ts';
 import { routeLookups } from '../platform/names/lookups.ts';
 import { split, takeOption } from '../platform/options.ts';
@@ -138,7 +139,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   process.stderr.write(`holdfast: the output cannot be written: ${errorText(error)}\n`);
   process.exit(1);
 });
-run(process.argv.slice(2)).catch((thrown: unknown) => {
+run(takeArguments()).catch((thrown: unknown) => {
   const text =
     thrown instanceof OperationalError
       ? thrown.message

@@ -2,13 +2,17 @@
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
 import { crowdedBytesOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
+import type { DataDirInit } from '../log/disk/data-dir.ts';
+import { identityIn } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
-import { ConsensusThread, limitAtStartOf } from '../node/consensus-start.ts';
+import { ConsensusThread, limitAtStartOf, loggerOptionsOf } from '../node/consensus-start.ts';
 import type { NodeTls } from '../node/node-tls.ts';
+import { isSecretGiven, settleOwnSecret, withOwnSecret } from '../node/own-secret.ts';
 import { watchParent } from '../node/parent.ts';
 import { demandNoRecovery } from '../node/recovery-order.ts';
 import { demandMeantNodeStore } from '../node/store-spelling.ts';
 import { collectAbove } from '../platform/collect-garbage.ts';
+import { PinoLogger } from '../platform/logger.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
 import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
@@ -57,7 +61,7 @@ function observersOf(loaded: LoadedConfig): 'anywhere' | 'here' | 'none' {
 function witnessConfig(file: string | undefined, args: readonly string[]): LoadedConfig | undefined {
   try {
     const loaded = readConfig(nodeConfigFiles, file, args, () => []);
-    return loaded.values['member-data'] ? undefined : loaded;
+    return loaded.values['member-data'] ? undefined : withOwnSecret(nodeConfigFiles, loaded);
   } catch (thrown) {
     // The caller's loadConfig reports these mistakes, together with those of the users.
     if (thrown instanceof OperationalError) return undefined;
@@ -69,13 +73,25 @@ async function tlsOf(values: ConfigValues): Promise<NodeTls | undefined> {
   return usesTls(values) ? new (await import('../node/node-tls.ts')).NodeTls(values, new NodeClock()) : undefined;
 }
 
+/** `create`: the data directory that has yet to be made. */
+function withSettledSecret(loaded: LoadedConfig, create?: DataDirInit): LoadedConfig {
+  return settleOwnSecret(loaded, (create ?? identityIn(loaded.values))?.members.length, (error) =>
+    new PinoLogger({ ...loggerOptionsOf(loaded.values), thread: 'engine' }).warn(
+      { error },
+      "the node's own cluster-secret cannot be saved, so a separate snapshotter will not find it",
+    ),
+  );
+}
+
 /** Serves once the directory has a node, which may take any time. */
 export async function start(file: string | undefined, directives: readonly string[]): Promise<void> {
   const loaded =
     witnessConfig(file, directives) ??
     (await import('../node/load-config.ts')).loadConfig(nodeConfigFiles, file, directives);
   demandMeantNodeStore(loaded);
-  await (await import('../node/start/prepare.ts')).prepareDirectory(loaded, await tlsOf(loaded.values));
+  await (
+    await import('../node/start/prepare.ts')
+  ).prepareDirectory(withSettledSecret(loaded), await tlsOf(loaded.values));
   await serve(file, directives, true);
 }
 
@@ -104,6 +120,9 @@ export async function serve(file: string | undefined, directives: readonly strin
     args.push('--port', String(await freePorts(1)));
     loaded = loadConfig(nodeConfigFiles, file, args);
   }
+  loaded = withSettledSecret(loaded, launch.create);
+  const secret = loaded.values['cluster-secret'];
+  if (!isSecretGiven(loaded) && secret !== '') args.push(`--cluster-secret=${secret}`);
   const limitBytes = limitAtStartOf(loaded.values);
   for (const flag of v8FlagsOf(loaded.values, limitBytes)) setFlagsFromString(flag);
   collectAbove(crowdedBytesOf(limitBytes));

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
 import { keptSeconds } from '../base/backup-policy.ts';
 import type { ClusterRecord } from '../base/cluster-record.ts';
-import { clusterSecretsOf } from '../base/cluster-secrets.ts';
+import { type ClusterSecrets, clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { Founding } from '../base/inquiry.ts';
 import type { Logger } from '../base/interfaces/logger.ts';
@@ -19,10 +19,11 @@ import { DEFINITION } from '../features/all.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerChunks } from '../log/peers/peer-chunks.ts';
-import { PeerLogFeed } from '../log/peers/peer-log-feed.ts';
+import { PeerLogFeed, type PeerLogFeedOptions } from '../log/peers/peer-log-feed.ts';
 import { identityIn, labelOf } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
 import { loadConfig } from '../node/load-config.ts';
+import { isSecretGiven, readOwnSecret } from '../node/own-secret.ts';
 import { CHILD_VARIABLE, PASSWORD_VARIABLE, snapshotterName } from '../node/snapshotter/child.ts';
 import { SnapshotterMembers } from '../node/snapshotter/members.ts';
 import { storedEncryption } from '../node/snapshotter/stored-encryption.ts';
@@ -96,6 +97,22 @@ function knownClusterIdOf(values: ConfigValues): string {
   );
 }
 
+/** Reads a single node's own secret anew, since the node may make it after this process has started. */
+function secretsNow(loaded: LoadedConfig): ClusterSecrets {
+  const { values } = loaded;
+  return clusterSecretsOf(
+    isSecretGiven(loaded) ? values : { ...values, 'cluster-secret': readOwnSecret(nodeConfigFiles, values) },
+  );
+}
+
+const feedOf = (loaded: LoadedConfig, options: Omit<PeerLogFeedOptions, 'secrets'>): PeerLogFeed =>
+  new PeerLogFeed({
+    ...options,
+    get secrets() {
+      return secretsNow(loaded);
+    },
+  });
+
 const loggerOf = (values: ConfigValues): PinoLogger =>
   new PinoLogger({
     level: values.loglevel,
@@ -122,11 +139,16 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const tls = peerTlsFrom(values);
   const publisher = new RespPublisher(members.clients, logger, name, loginSecretsOf(clusterSecretsOf(values)));
-  const observer = { secrets: clusterSecretsOf(values), clusterId, name, tls };
+  const observer = { clusterId, name, tls };
   const nodes: SnapshotNodes = {
     names: () => members.feed.map((member) => member.name),
     // No logger: a member that is busy or starting is asked every second.
-    open: (wanted) => new PeerChunks({ ...observer, members: () => members.feed.filter((one) => one.name === wanted) }),
+    open: (wanted) =>
+      new PeerChunks({
+        ...observer,
+        secrets: secretsNow(loaded),
+        members: () => members.feed.filter((one) => one.name === wanted),
+      }),
     token: sha256(Buffer.from(name)),
   };
   const plain = await openNodeStore({ ...store, keyFile: '' }, logger);
@@ -143,7 +165,7 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const making = new Snapshotter({
     clusterId,
     store: await openNodeStore(store, logger),
-    openFeed: () => new PeerLogFeed({ ...observer, logger, members: () => members.feed, entropy }),
+    openFeed: () => feedOf(loaded, { ...observer, logger, members: () => members.feed, entropy }),
     publisher,
     clock,
     entropy,

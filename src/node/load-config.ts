@@ -4,6 +4,7 @@ import { errorText } from '../base/errors.ts';
 import { DEFINITION } from '../features/all.ts';
 import { readConfig, type ConfigFiles, type LoadedConfig } from '../server/config/config-file.ts';
 import { firstRulesOf, readUserFile, readUsers } from '../server/config/user-lines.ts';
+import { withOwnSecret } from './own-secret.ts';
 import { recoveryOrderOf } from './recovery-order.ts';
 
 /** Throws OperationalError CONFIG with all mistakes, one a line. */
@@ -29,5 +30,5 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
   });
   // Only `holdfast start` obeys the order, but `doctor` must find its mistakes too.
   recoveryOrderOf(loaded.values);
-  return loaded;
+  return withOwnSecret(files, loaded);
 }

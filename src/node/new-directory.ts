@@ -12,6 +12,7 @@ import { type ConfigValues, peerPortOf } from '../server/config/directives.ts';
 import { RestoreFile, type RestoredMember, type RestoreMeta } from '../snapshots/format/restore-files.ts';
 import { readMeta } from '../snapshots/install/snapshot-files.ts';
 import { derivedClusterId, type Member, membersOf, numbered, storedMembers } from './cluster-layout.ts';
+import { lacksSecret, SECRET_NEEDED } from './own-secret.ts';
 import { demandNoRedisFiles } from './redis-files.ts';
 
 /** `foundedIn`: the directories that must not have Redis's files, unless it is a restore; none if the cluster exists. */
@@ -28,6 +29,8 @@ export function newDirectoryOf(loaded: LoadedConfig, foundedIn: readonly string[
         'join a cluster with holdfast init --join',
     );
   }
+  if (foundedIn.length > 0 && lacksSecret(loaded, members.length))
+    throw new OperationalError('CONFIG', `cluster-secret: ${SECRET_NEEDED}`);
   return {
     hasData: values['member-data'],
     clusterId:

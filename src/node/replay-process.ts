@@ -3,11 +3,11 @@
 // What must hold:
 // - The process only reads, so it may be killed at any time, which frees its copy of the data. It ends with its node.
 // - Subcommands and messages stay as they are: after an upgrade in place, a running node of the previous release starts this build.
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { OperationalError } from '../base/errors.ts';
 import { unblockStdio } from '../platform/log-output.ts';
 import type { OpenReplayer, Replayer, ReplayFailure } from '../server/replayer.ts';
-import { MAIN } from './parent.ts';
+import { spawnHoldfast } from './secret-args.ts';
 
 const IDLE_MS = 30_000;
 
@@ -45,7 +45,7 @@ export class ReplayProcess<Request, Answer, Progress = never> {
 
   /** `args`: subcommand and its arguments. */
   constructor(args: readonly string[]) {
-    const child = (this.#child = spawn(process.execPath, [MAIN, ...args], {
+    const child = (this.#child = spawnHoldfast(args, {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       serialization: 'advanced',
     }));

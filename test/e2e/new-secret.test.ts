@@ -1,4 +1,4 @@
-// Replaces the cluster-secret by rolling restarts, while a client writes through a node that is not restarting.
+// Replaces the cluster-secret, or sets the first one, by rolling restarts, while a client writes through a node that is not restarting.
 // Tier: all
 import fs from 'node:fs';
 import path from 'node:path';
@@ -92,6 +92,38 @@ test('no write fails while the members and their snapshotters get a new secret',
   await third.stop();
   await start(third, OLD).says(/cluster-secret differs/);
   expect(await first.ask('GET', 'count')).toBe(String(counter.count));
+});
+
+test('a cluster with a password and no secret raises an alert, and gets one without a failed write', async () => {
+  const timing = ['--election-timeout-ms', '5000', '--uncertain-after-ms', '60000'];
+  const directives = [...timing, '--requirepass', 'sesame', '--cluster-secret', ''];
+  const cluster = await startCluster({ cold: true, ownStores: true, directives });
+  await Promise.all(cluster.nodes.map((node) => node.init('--requirepass', '')));
+  for (const node of cluster.nodes) node.start();
+  await cluster.waitReady();
+  const [second, third] = [cluster.node(1), cluster.node(2)];
+  const openPorts = (count: number): Promise<unknown> =>
+    until(`${count} open peer ports`, async () => {
+      const alerts = JSON.stringify(await second.ask('HOLDFAST', 'ALERTS'));
+      return !/member-(down|silent)/.test(alerts) && alerts.split('open-peer-port').length - 1 === count;
+    });
+  const counter = new Counter(second);
+  for (const previous of ['none', '']) {
+    await openPorts(3);
+    for (const node of cluster.nodes) {
+      const other = node === second ? third : second;
+      await counter.moveTo(other);
+      await node.stop();
+      node.start('--cluster-secret', NEW, '--cluster-secret-previous', previous);
+      await node.waitReady();
+      await until(`${node.name} to reach all`, async () => (await node.info()).get('raft_members_connected') === '3');
+    }
+  }
+  await counter.moveTo(second);
+  await counter.stop();
+  await openPorts(0);
+  await third.stop();
+  await third.start().says(/cluster-secret differs/);
 });
 
 test('shards reach each other in both directions while only one has the new secret', async () => {

@@ -1,6 +1,5 @@
 // Nodes of one cluster on this machine, as child processes: for `holdfast local` and embedded clusters.
-import { spawn, type ChildProcess } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
@@ -9,7 +8,9 @@ import type { DataDirIdentity } from '../../log/disk/identity-file.ts';
 import { filesWithoutEnvironment } from '../../node/config-files.ts';
 import { loadConfig } from '../../node/load-config.ts';
 import { newDirectoryOf } from '../../node/new-directory.ts';
-import { MAIN, PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
+import { newSecret } from '../../node/own-secret.ts';
+import { PARENT_VARIABLE, READY, type Upbringing } from '../../node/parent.ts';
+import { spawnHoldfast } from '../../node/secret-args.ts';
 import { UNARCHIVED_EXIT_CODE } from '../../node/snapshotter/unarchived.ts';
 import { demandMeantNodeStore } from '../../node/store-spelling.ts';
 import { writeFile } from '../../platform/create.ts';
@@ -29,7 +30,7 @@ const HUGE_PAGES = 'glibc.malloc.hugetlb=1';
  * be changed at run time.
  */
 const V8_FLAGS_ALONE = ['--max-semi-space-size=4'];
-/** Configuration file with the `cluster-secret`, which everyone could read on the command line. */
+/** Configuration file with the nodes' `cluster-secret`. */
 export const SECRET_FILE = 'secret.conf';
 
 /** Stands for the secret while the configuration is checked, before its file is made. */
@@ -217,7 +218,7 @@ function makeSecret(file: string): void {
   try {
     writeFile(
       file,
-      `# Shared secret of the nodes in this directory. A node that joins them needs the same line.\ncluster-secret ${randomBytes(32).toString('hex')}\n`,
+      `# Shared secret of the nodes in this directory. A node that joins them needs the same line.\ncluster-secret ${newSecret()}\n`,
       { access: 'owner' },
     );
   } catch (thrown) {
@@ -237,7 +238,8 @@ export function startNode(
     archivesAtStop: plan.archivesAtStop,
   };
   makeSecret(plan.secretFile);
-  const child = spawn(process.execPath, [...(plan.isAlone ? V8_FLAGS_ALONE : []), MAIN, 'serve', ...plan.args], {
+  const child = spawnHoldfast(['serve', ...plan.args], {
+    runtime: plan.isAlone ? V8_FLAGS_ALONE : [],
     stdio: ['ignore', output, output, 'ipc'],
     env: {
       ...withoutDirectives(env),

@@ -60,7 +60,7 @@ export interface NodePlace {
   /** Number of nodes on this machine whose ports come before this node's. */
   readonly nodesBefore: number;
   readonly isAlone: boolean;
-  /** File with the `cluster-secret`, which everyone could read on the command line. */
+  /** File with the nodes' `cluster-secret`. */
   readonly secretFile: string | undefined;
 }
 

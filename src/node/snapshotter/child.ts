@@ -1,15 +1,15 @@
 // Runs the snapshotter beside a node in its own process, and restarts it, with growing pauses if it ends soon. Its
 // standard input is a pipe that closes when this process ends for any reason, which ends the snapshotter too. Lines of
-// JSON on it carry logins and TLS directives changed by CONFIG SET: on a command line, everyone could read a password.
+// JSON on it carry logins and TLS directives changed by CONFIG SET.
 // During a clean stop, Node's IPC channel carries each ArchiveOrder to it, and its TailState back.
-import { spawn, type ChildProcess } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import type { BackupPolicy } from '../../base/backup-policy.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { unblockStdio } from '../../platform/log-output.ts';
 import { MiB } from '../../base/limits.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import type { TailState } from '../../snapshots/snapshotter/tail-archiver.ts';
-import { MAIN } from '../parent.ts';
+import { spawnHoldfast } from '../secret-args.ts';
 import { isOfLogin } from './members.ts';
 
 /** Marks a snapshotter started by a node: its standard input ends with the node. */
@@ -74,7 +74,7 @@ export class SnapshotterChild {
     // On its own, a snapshotter takes `auto` for replay.
     const source = this.#values['snapshot-source'] === 'replay' ? 'replay' : 'node';
     const startedMs = performance.now();
-    const child = spawn(process.execPath, [MAIN, 'snapshotter', ...this.#args, '--snapshot-source', source], {
+    const child = spawnHoldfast(['snapshotter', ...this.#args, '--snapshot-source', source], {
       stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
       env: { ...MALLOC, ...process.env, ...this.#login, [CHILD_VARIABLE]: String(process.pid) },
     });

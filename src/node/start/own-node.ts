@@ -23,6 +23,7 @@ const ANSWER_MS_MAX = 1000;
 const ASK_AGAIN_MS = 3000;
 
 export interface Surroundings extends Pick<LoadedConfig, 'ignoredValues'> {
+  readonly loaded: LoadedConfig;
   readonly values: ConfigValues;
   readonly dir: string;
   readonly tls: NodeTls | undefined;

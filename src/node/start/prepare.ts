@@ -36,6 +36,7 @@ import { logIgnored } from '../config-files.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
 import { restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
+import { lacksSecret, SECRET_NEEDED } from '../own-secret.ts';
 import { recoveryOrderOf } from '../recovery-order.ts';
 import { demandNoRedisFiles, redisFilesIn, redisFilesText } from '../redis-files.ts';
 import { ask, fateOfNode, type Surroundings, watchForSuccessor } from './own-node.ts';
@@ -52,7 +53,7 @@ export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | unde
   const { values, ignoredValues } = loaded;
   const dir = path.resolve(values.dir);
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
-  const around = { values, ignoredValues, dir, tls, logger, clock: new NodeClock() };
+  const around = { loaded, values, ignoredValues, dir, tls, logger, clock: new NodeClock() };
   // A container's first process gets only the signals that it handles.
   const stop = (): never => process.exit(0);
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
@@ -162,6 +163,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
       if (appeared !== undefined) return appearedText(appeared);
       if (removed !== undefined && restored === undefined)
         return `it was removed from a cluster that may still run; delete ${removed} to found a new one`;
+      if (lacksSecret(around.loaded, peers.length)) return SECRET_NEEDED;
       // The cluster may have grown beyond the members that this configuration names.
       if (clock.monotonicMs() < calledMs + 2 * DIAL_MS)
         return 'a member of a running cluster connects to it; name all members of that cluster in peers';

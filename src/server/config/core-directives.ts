@@ -477,7 +477,9 @@ const cluster = {
     group: 'cluster',
     scope: 'compared',
     sensitive: true,
-    docs: 'Secret with which the nodes authenticate each other. The same on every node.',
+    docs:
+      'Secret with which the nodes authenticate each other. The same on every node. Several nodes with a password ' +
+      'need one. Empty: a single node makes its own, in the file own-secret.conf in dir.',
   }),
   'cluster-secret-previous': text('', {
     group: 'cluster',
@@ -485,6 +487,7 @@ const cluster = {
     sensitive: true,
     docs:
       'While cluster-secret is being replaced by a rolling restart: the old one, which this node then speaks too. ' +
+      'none: the cluster has had no secret. ' +
       'Remove it once previous_secret_users of INFO is empty on every node.',
   }),
   ...memberDirectives,

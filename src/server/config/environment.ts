@@ -38,7 +38,7 @@ export interface EnvironmentDirectives {
 const PREFIX = 'HOLDFAST_';
 const FILE_SUFFIX = '-file';
 /** Variables by which our own processes, tests and benchmarks talk to each other. */
-const OWN = /^HOLDFAST_(PARENT|SNAPSHOTTER_(CHILD|PASSWORD)|DIST|DIST_BUILT|STALL_PROBE)$/;
+const OWN = /^HOLDFAST_(PARENT|PIPE|SNAPSHOTTER_(CHILD|PASSWORD)|DIST|DIST_BUILT|STALL_PROBE)$/;
 /** Variables that Kubernetes sets for each Service, such as holdfast or holdfast-tls, besides NAME_PORT=tcp://…. */
 const OF_SERVICE = /_SERVICE_(HOST$|PORT$|PORT_)|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;

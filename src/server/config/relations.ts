@@ -1,4 +1,5 @@
 // Rules that relate several directives to each other.
+import { NO_SECRET } from '../../base/cluster-secrets.ts';
 import { LOG_DISK_BYTES_MIN, MiB } from '../../base/limits.ts';
 import { featureRules } from '../../features/all-directives.ts';
 import { peerPortOf, type ConfigMistake, type ConfigValues, type DirectiveName } from './directives.ts';
@@ -117,4 +118,10 @@ function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> 
   if (open !== undefined && values['cluster-secret'] === '') {
     yield { directive: 'peer-bind', problem: `${open} lets other machines connect, which needs a cluster-secret` };
   }
+  // Shards log in by the secret, on the client port and with all rights.
+  if (values['cluster-secret-previous'] === NO_SECRET && (open !== undefined || values.shard !== ''))
+    yield {
+      directive: 'cluster-secret-previous',
+      problem: `${NO_SECRET} lets in peers without a secret, so it needs a peer-bind on loopback, and no shard`,
+    };
 }

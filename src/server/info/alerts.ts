@@ -7,6 +7,7 @@
 // - An alert that several members report appears once, in the leader's words: every node gives the same list.
 import { type Alert, isAlert, sortedAlerts } from '../../base/alert.ts';
 import { parsedJson } from '../../base/checks.ts';
+import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import type { AlertsApi } from '../../commands/api.ts';
 import type { ServerHost } from '../host.ts';
 import type { Outcome } from '../peer-questions.ts';
@@ -128,6 +129,9 @@ export class Alerts implements AlertsApi {
         text: `The syncs of ${name} take ${health.syncMs} ms`,
         advice: 'Find out what keeps its disk busy, or use a faster one',
       });
+    const secrets = clusterSecretsOf(server.options.config.values);
+    if (secrets.includes('') && server.accounts.knowsUsers && !server.accounts.isOpen)
+      alerts.push(openPeerPort(name, secrets[0] !== ''));
     return [...alerts, ...server.services.flatMap((service) => service.ownAlerts?.() ?? [])];
   }
 
@@ -156,6 +160,16 @@ export class Alerts implements AlertsApi {
     return [(engine.hasBacklog ? applyWaits : stuckConsensus)(group.status().nodeName), ...this.#own()];
   }
 }
+
+const openPeerPort = (member: string, hasSecret: boolean): Alert => ({
+  name: 'open-peer-port',
+  severity: 'warning',
+  member,
+  text: `Clients need a password, but anybody on the machine of ${member} can read the data through its peer port`,
+  advice: hasSecret
+    ? 'Once every node has the cluster-secret, remove cluster-secret-previous, and restart the nodes one at a time'
+    : 'Give all nodes the same cluster-secret and cluster-secret-previous none, and restart them one at a time',
+});
 
 const stuckConsensus = (member: string): Alert => ({
   name: 'stuck-consensus',

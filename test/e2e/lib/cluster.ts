@@ -14,6 +14,12 @@ export function tempDir(): string {
   return fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-e2e-'));
 }
 
+/** Returns the secret without which several nodes with a password are not founded. A given one overrides it. */
+const secretFor = (directives: readonly string[]): string[] =>
+  ['--requirepass', '--aclfile', '--user'].some((name) => directives.includes(name))
+    ? ['--cluster-secret', 'the secret of a test cluster']
+    : [];
+
 export interface ClusterOptions {
   readonly nodes?: number;
   /** Directives for every node. */
@@ -51,6 +57,7 @@ export class Cluster {
     const peers = places.map(({ name, port }, i) => `${name}=127.0.0.1:${reached[i]}/${port}`).join(',');
     const nodes = places.map(({ name, port, peerPort }, i) => {
       const nodeDir = options.nodeDir?.(i, dir) ?? path.join(dir, name);
+      const given = [...(options.directives ?? []), ...(options.nodeDirectives?.(i, port) ?? [])];
       const directives = [
         '--node-id',
         name,
@@ -63,8 +70,8 @@ export class Cluster {
         ...(count > 1 ? ['--peers', peers] : []),
         ...(count === 1 || options.between !== undefined ? ['--peer-port', String(peerPort)] : []),
         ...(options.ownStores === true ? [] : ['--object-store', '']),
-        ...(options.directives ?? []),
-        ...(options.nodeDirectives?.(i, port) ?? []),
+        ...(count > 1 ? secretFor(given) : []),
+        ...given,
       ];
       return new TestNode({ name, host: '127.0.0.1', port, peerPort, dir: nodeDir, directives });
     });
@@ -93,6 +100,7 @@ export class Cluster {
         dir,
         '--peer-port',
         String(peerPort),
+        ...secretFor(directives),
         ...directives,
       ],
     });
