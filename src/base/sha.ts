@@ -1,5 +1,5 @@
 // SHA-1 and SHA-256. Both are functions of their argument alone, so replicated code may use them.
-import { createHmac, hash } from 'node:crypto';
+import { createHmac, hash, scryptSync } from 'node:crypto';
 
 export const SHA1_BYTES = 20;
 
@@ -14,3 +14,6 @@ export const sha256Hex = (text: string): string => hash('sha256', Buffer.from(te
 
 /** Returns the HMAC-SHA-256 of a text. */
 export const hmacHex = (key: string, text: string): string => createHmac('sha256', key).update(text).digest('hex');
+
+/** Hashes a secret so that each guess costs milliseconds. The salt is fixed, since nodes compare the results. */
+export const slowHashHex = (text: string): string => scryptSync(text, 'holdfast', 16, { N: 4096 }).toString('hex');

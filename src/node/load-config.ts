@@ -4,8 +4,13 @@ import { errorText } from '../base/errors.ts';
 import { DEFINITION } from '../features/all.ts';
 import { readConfig, type ConfigFiles, type LoadedConfig } from '../server/config/config-file.ts';
 import { firstRulesOf, readUserFile, readUsers } from '../server/config/user-lines.ts';
+import { LOGINS_FILE } from '../server/sessions/last-logins.ts';
 import { withOwnSecret } from './own-secret.ts';
 import { recoveryOrderOf } from './recovery-order.ts';
+
+/** Returns whether the aclfile is missing on a node whose cluster has users. It then starts, and raises an alert. */
+const mayLack = (files: ConfigFiles, dir: string, thrown: unknown): boolean =>
+  errorText(thrown).includes('ENOENT') && files.names(dir).includes(LOGINS_FILE);
 
 /** Throws OperationalError CONFIG with all mistakes, one a line. */
 export function loadConfig(files: ConfigFiles, file: string | undefined, args: readonly string[]): LoadedConfig {
@@ -24,7 +29,7 @@ export function loadConfig(files: ConfigFiles, file: string | undefined, args: r
       for (const mistake of read.mistakes) mistakes.push(mistake);
       return read.lines;
     } catch (thrown) {
-      mistakes.push(`aclfile: ${aclfile}: ${errorText(thrown)}`);
+      if (!mayLack(files, values.dir, thrown)) mistakes.push(`aclfile: ${aclfile}: ${errorText(thrown)}`);
       return [];
     }
   });

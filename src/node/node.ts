@@ -51,6 +51,7 @@ import { placementOf } from '../server/config/member-directives.ts';
 import { ARCHIVE_SHARE, DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
 import type { StartService } from '../server/host.ts';
 import type { ProcessFacts } from '../server/info/process-facts.ts';
+import { LoginKeeper } from '../server/sessions/login-keeper.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
@@ -369,10 +370,16 @@ export class Node {
     const { nodeId, clusterId, members } = ready;
     const isRestored = config.files.names(config.values.dir).includes(RestoreFile.folder);
     const dialler = new Dialler(config.values, this.#tls);
+    const cipher = this.#dataFiles();
     return new Server({
       config,
       table: machine.table,
-      services: [...services, (server) => new ChangedLines(server, isRestored), () => dialler],
+      services: [
+        ...services,
+        (server) => new ChangedLines(server, isRestored, cipher),
+        (server) => new LoginKeeper(server, cipher),
+        () => dialler,
+      ],
       clock: this.#clock,
       entropy: this.#entropy,
       logger: this.#logger,

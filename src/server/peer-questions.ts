@@ -121,6 +121,11 @@ export class PeerQuestions {
     return [...this.#members.values()].flatMap(({ id, hasData }) => (hasData === false ? [] : id));
   }
 
+  /** Raft ids of the members with data that are connected. */
+  get connected(): number[] {
+    return this.members.filter((id) => this.#members.get(id)!.machineVersion > 0);
+  }
+
   // --- Asking
 
   /** Asks until all connected members have answered or the wait is over. Calls `done` at once if none is awaited. */

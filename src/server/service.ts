@@ -9,6 +9,7 @@ import type { CommandSource } from '../resp/decoder.ts';
 import type { ReplySocket } from '../resp/reply-writer.ts';
 import type { MemoryLimit } from './eviction.ts';
 import type { MetricsText } from './info/metrics-text.ts';
+import type { Login } from './sessions/last-logins.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
 
@@ -88,6 +89,10 @@ export interface Service {
   previousSecretUsers?(): readonly string[];
   /** Returns whether other clusters may have changes of users or settings that have yet to arrive here. */
   lacksSharedItems?(): boolean;
+  /** Returns how a user logs in by a change that this node has yet to apply. A login must then satisfy that too. */
+  newerLogin?(name: string): Login | 'none' | undefined;
+  /** Returns whether a login that the log cannot confirm must wait until `done`, for news of the users. */
+  refreshesLogins?(done: () => void): boolean;
   /** Returns alerts about this node that no INFO field shows. Every member is asked. */
   ownAlerts?(): readonly Alert[];
   readonly protocol?: OtherProtocol | undefined;

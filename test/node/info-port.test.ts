@@ -7,11 +7,17 @@ import {
   InfoPort,
   type InfoPortOptions,
 } from '../../src/node/witness/info-port.ts';
+import { hashOf } from '../../src/commands/acl/user.ts';
+import { PeerQuestions } from '../../src/server/peer-questions.ts';
+import { CONNECT_MS_MAX, LastLogins, type LoginsAt, LOGINS_TOPIC } from '../../src/server/sessions/last-logins.ts';
+import { ManualClock } from '../server/manual-node.ts';
+import { MemoryFiles } from '../server/memory-files.ts';
 
 const silent = (): void => undefined;
 
-function portWith(values: Partial<InfoPortOptions['values']> = {}): InfoPort {
+function portWith(values: Partial<InfoPortOptions['values']> = {}, logins?: LastLogins): InfoPort {
   return new InfoPort({
+    ...(logins && { logins }),
     values: { requirepass: '', masteruser: '', masterauth: '', 'protected-mode': true, ...values },
     logger: { debug: silent, info: silent, warn: silent, error: silent },
     info: (sections) => `sections ${sections.join()}`,
@@ -39,6 +45,10 @@ class Client {
   end(): void {
     this.closing = true;
   }
+
+  pause(): void {}
+
+  resume(): void {}
 
   destroy(): void {
     this.closing = true;
@@ -93,4 +103,74 @@ test('bounds its clients, their commands and their replies', () => {
   expect([long.closing, eager.closing, wrong.closing]).toEqual([true, true, true]);
   port.closed(long as unknown as ClientSocket);
   expect(new Client(port).send('PING\r\n')).toBe('+PONG\r\n');
+});
+
+/** A witness, and a member with data that answers with `logins` once it is connected. */
+class Pair {
+  readonly clock = new ManualClock();
+  logins: LoginsAt = { index: 0, users: null };
+  readonly #port: InfoPort;
+  readonly #questions: PeerQuestions;
+
+  constructor(values: Parameters<typeof portWith>[0], files = new MemoryFiles()) {
+    const { clock } = this;
+    const log = { info: silent, warn: silent };
+    const shared = { clock, log, boot: () => 1, flush: silent };
+    const member: PeerQuestions = new PeerQuestions({ ...shared, send: (_, bytes) => questions.receive(1, bytes) });
+    member.answerWith(LOGINS_TOPIC, () => this.logins);
+    const questions = new PeerQuestions({
+      ...shared,
+      send: (_, bytes) => clock.after(1, () => member.receive(2, bytes)),
+    });
+    const place = { files, dir: '/data', cipher: undefined, clusterId: 'c', log, monotonicMs: () => clock.nowMs };
+    const logins = new LastLogins({ place, clock, questions, hasOthers: true, isOutdated: () => true });
+    [this.#port, this.#questions] = [portWith(values, logins), questions];
+  }
+
+  connect(): void {
+    this.#questions.peersMet([{ id: 1, name: 'n1', machineVersion: 18 }]);
+  }
+
+  setPasswords(index: number, ...users: Array<readonly [name: string, password: string, isFree: boolean]>): void {
+    this.logins = { index, users: users.map(([name, one, isFree]) => [name, { passwords: [hashOf(one)], isFree }]) };
+  }
+
+  /** Returns the codes of the replies to a login and a PING. `meanwhile` runs after they were sent. */
+  logIn(login: string, meanwhile: () => void = silent): string {
+    const client = new Client(this.#port);
+    client.send(`AUTH ${login}\r\nPING\r\n`);
+    meanwhile();
+    this.clock.pass(CONNECT_MS_MAX + 100);
+    return client.received.replace(/ .*/g, '').trim().split('\r\n').join(' ');
+  }
+}
+
+const [IN, OUT] = ['+OK +PONG', '-WRONGPASS -NOAUTH'];
+
+test('a witness refuses a replaced password at once, and still does after a restart without members', () => {
+  const files = new MemoryFiles();
+  const pair = new Pair({ requirepass: 'old' }, files);
+  pair.connect();
+  expect(pair.logIn('old')).toBe(IN);
+  pair.setPasswords(7, ['default', 'new', true]);
+  expect([pair.logIn('old'), pair.logIn('new')]).toEqual([OUT, IN]);
+  pair.setPasswords(6, ['default', 'old', true]);
+  expect(pair.logIn('old'), 'a member that is behind changes nothing').toBe(OUT);
+  const restarted = new Pair({ requirepass: 'old' }, files);
+  expect([restarted.logIn('old'), restarted.logIn('new')]).toEqual([OUT, IN]);
+});
+
+test('a starting witness holds a login until a member has connected', () => {
+  const pair = new Pair({ requirepass: 'old' });
+  pair.setPasswords(7, ['default', 'new', true]);
+  expect(pair.logIn('old', () => pair.connect())).toBe(OUT);
+  expect(new Pair({ requirepass: 'old' }).logIn('old')).toBe(IN);
+});
+
+test("a witness takes the cluster's password of its masteruser and of users with all rights, and of no other", () => {
+  const pair = new Pair({ masteruser: 'keeper', masterauth: 'old' });
+  pair.connect();
+  pair.setPasswords(7, ['keeper', 'k', false], ['admin', 'a', true], ['app', 'p', false]);
+  const logins = ['keeper old', 'keeper k', 'admin a', 'app p', 'default x'];
+  expect(logins.map((login) => pair.logIn(login))).toEqual([OUT, IN, IN, OUT, OUT]);
 });

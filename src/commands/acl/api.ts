@@ -31,8 +31,14 @@ export interface RefusedEntry {
   readonly updatedMs: number;
 }
 
+/**
+ * Begins an argument of ACL LOAD in the log, from machine version 18 on, if the file has no default user. The passwords
+ * that the file used to give that user follow, as `#hash`.
+ */
+export const KEEP_PASSWORDS = 'keep-passwords';
+
 export interface UserFileApi {
-  /** Returns a line for each user, with hashes for passwords; or an error, and nothing is loaded. */
+  /** Returns the arguments for the log, with hashes for passwords; or an error, and nothing is loaded. */
   load(): { readonly lines: readonly string[] } | { readonly error: string };
   /** Returns an error text, or undefined once the file is written. */
   save(): string | undefined;

@@ -14,14 +14,14 @@ import { unknownSubcommand, wrongArity } from '../errors.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
 import { ABSENT_CATEGORIES } from './absent-names.ts';
-import type { UserFileApi } from './api.ts';
+import { KEEP_PASSWORDS, type UserFileApi } from './api.ts';
 import { ACL_CATEGORIES } from './categories.ts';
 import { CommandNames } from './command-names.ts';
 import { scopeOf } from './denials.ts';
 import { effectiveRules } from './rights.ts';
 import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleError, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, type User, UserState } from './user.ts';
-import { splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
+import { EVERYTHING, splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
 
 const SECRET_BITS = 256;
 const SECRET_BITS_MAX = 4096;
@@ -142,6 +142,16 @@ function userLine(text: string): UserLine {
   return { name, rules };
 }
 
+/**
+ * Returns the line that leaves the default user its passwords, except the `dropped` ones. Without it, each node's own
+ * requirepass would apply again, although it may have been replaced.
+ */
+function keptDefault(users: Users, dropped: readonly string[]): UserLine[] {
+  const { isOn, passwords } = users.default.state;
+  const kept = users.isDefaultSet ? passwords.map((hash) => `#${hash}`).filter((rule) => !dropped.includes(rule)) : [];
+  return kept.length === 0 ? [] : [{ name: DEFAULT_USER, rules: [...EVERYTHING, ...kept, isOn ? 'on' : 'off'] }];
+}
+
 /** Nodes send IF-NONE with the users of their files. It does nothing if users are already set. */
 function load(context: CommandContext): void {
   const { args, old, reply } = context;
@@ -149,7 +159,10 @@ function load(context: CommandContext): void {
   const isFirst = args.count > 2 && args.is(2, 'IF-NONE');
   if (isFirst && users.isSet) return reply.ok();
   const before = users.setNames;
-  const error = users.replace(argumentsFrom(args, isFirst ? 3 : 2).map(userLine), { old }, context.hasRedis8Forms);
+  const lines = argumentsFrom(args, isFirst ? 3 : 2).flatMap((text) =>
+    text.startsWith(KEEP_PASSWORDS) ? keptDefault(users, splitRules(text)) : userLine(text),
+  );
+  const error = users.replace(lines, { old }, context.hasRedis8Forms);
   if (error === undefined && !isFirst) {
     const after = new Set(users.setNames);
     for (const name of new Set([...before, ...after])) context.stamps.changed(context, 'user', name, !after.has(name));

@@ -45,7 +45,7 @@ export interface UserLine {
   readonly rules: readonly string[];
 }
 
-const EVERYTHING: readonly string[] = ['on', 'nopass', '~*', '&*', '+@all'];
+export const EVERYTHING: readonly string[] = ['on', 'nopass', '~*', '&*', '+@all'];
 
 function stateOf(rules: readonly string[]): UserState {
   const state = new UserState();
@@ -83,6 +83,8 @@ export class Users implements MachinePart {
   #byNumber = new Map<number, User>([[0, this.default]]);
   #last = 0;
   watcher: UsersWatcher | undefined;
+  /** Number that rises with each change on this node. Apply does not depend on it. */
+  changes = 0;
   #ownPassword: string | undefined;
 
   /**
@@ -156,6 +158,7 @@ export class Users implements MachinePart {
   }
 
   #put(name: string, state: UserState): void {
+    this.changes++;
     const user = this.find(name);
     if (name === DEFAULT_USER) this.isDefaultSet = true;
     if (user === undefined) {
@@ -168,6 +171,7 @@ export class Users implements MachinePart {
   }
 
   #add(user: User): void {
+    this.changes++;
     this.#byName.set(user.name, user);
     this.#byNumber.set(user.number, user);
   }
@@ -187,6 +191,7 @@ export class Users implements MachinePart {
   }
 
   #remove(user: User): void {
+    this.changes++;
     this.#byName.delete(user.name);
     this.#byNumber.delete(user.number);
     // Removes all rights, since commands of its connections may still be on their way.
@@ -236,6 +241,7 @@ export class Users implements MachinePart {
   }
 
   #unsetDefault(): void {
+    this.changes++;
     this.isDefaultSet = false;
     this.default.state = everything(this.#ownPassword);
   }

@@ -14,6 +14,7 @@ import type {
   ConsensusMessage,
   EngineMessage,
   LogFailure,
+  MemberVersion,
   SnapshotReference,
 } from '../../base/interfaces/link.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -32,6 +33,8 @@ export interface WitnessEngineOptions {
   readonly onStopped: (reason: string) => void;
   /** Called with each message from another member's engine. */
   readonly fromEngine?: (from: number, payload: Uint8Array) => void;
+  /** Called with all other members, whenever one comes or goes. */
+  readonly peersMet?: (others: readonly MemberVersion[]) => void;
 }
 
 export class WitnessEngine implements ConsensusLink {
@@ -64,6 +67,7 @@ export class WitnessEngine implements ConsensusLink {
     else if (message.type === 'log-failed') this.logFailure = message;
     else if (message.type === 'log-mended') this.logFailure = undefined;
     else if (message.type === 'from-engine') this.#options.fromEngine?.(message.from, message.payload);
+    else if (message.type === 'versions') this.#options.peersMet?.(message.others);
     else if (message.type === 'stopped') this.#options.onStopped(message.reason);
   }
 

@@ -100,6 +100,21 @@ export class DataFiles {
     }
   }
 
+  /** Returns the bytes to store for a small file that is written at once. Its content is one chunk of any length. */
+  sealed(content: Uint8Array): Uint8Array {
+    const form = this.#keys.makeForm();
+    return form.keyPart === undefined ? content : Buffer.concat([MAGIC, form.keyPart, encoded(form, content)]);
+  }
+
+  /** Returns the content of a file that `sealed` has made. */
+  unsealed(stored: Uint8Array, path: string): Uint8Array {
+    const header = stored.subarray(0, DATA_FILE_HEADER_BYTES);
+    if (!isEncrypted(header)) return stored;
+    const content = this.#keys.formOf(header.subarray(MAGIC.length), path).decode(stored.subarray(header.length));
+    if (content === undefined) throw new OperationalError('OBJECT_DAMAGED', `${path} failed authentication`);
+    return content;
+  }
+
   async #layoutOf(handle: Handle, path: string): Promise<Layout> {
     const header = await readAt(handle, 0, DATA_FILE_HEADER_BYTES);
     if (!isEncrypted(header)) return { form: plainForm, start: 0 };

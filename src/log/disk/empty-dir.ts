@@ -36,6 +36,7 @@ export const PARTS = [
   'shards.json',
   'profiles.json',
   'lines.json',
+  'logins.json',
   REPLACED,
 ];
 

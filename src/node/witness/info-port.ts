@@ -3,7 +3,8 @@
 //
 // What must hold:
 // - Clients cost little memory: they are few, their commands are short, and one that does not read is disconnected.
-// - Users are data, so only the logins in this node's own configuration count.
+// - Once the cluster has users, their passwords count for the user default, the masteruser, and users with all rights.
+//   Until then, and where a user has none in the log, the logins in this node's own configuration do.
 import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { KiB } from '../../base/limits.ts';
@@ -11,6 +12,7 @@ import { sha256Hex } from '../../base/sha.ts';
 import { Args } from '../../resp/args.ts';
 import { RequestDecoder } from '../../resp/decoder.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
+import type { LastLogins } from '../../server/sessions/last-logins.ts';
 
 export const INFO_CLIENTS_MAX = 64;
 /** Most bytes of a client's unread commands, and of its unsent replies. */
@@ -19,6 +21,8 @@ const ARGUMENTS_MAX = 1024;
 
 export interface InfoPortOptions {
   readonly values: Pick<ConfigValues, 'masterauth' | 'masteruser' | 'protected-mode' | 'requirepass'>;
+  /** Absent on a node that belongs to no cluster yet. */
+  readonly logins?: Pick<LastLogins, 'find' | 'hasUsers' | 'refreshes'>;
   readonly logger: Logger;
   /** Returns the text of these sections, named in lower case. */
   readonly info: (sections: readonly string[]) => string;
@@ -31,6 +35,10 @@ export interface InfoPortOptions {
 interface Client {
   readonly decoder: RequestDecoder;
   isLoggedIn: boolean;
+  /** True while a login waits for news of the users. Later commands wait behind it. */
+  isWaiting: boolean;
+  /** True if the client has ended its input during that wait. */
+  hasEnded: boolean;
 }
 
 /** Hashes a login, so that the time of a comparison tells nothing about the password. */
@@ -41,7 +49,7 @@ export class InfoPort implements ClientEvents {
   readonly #options: InfoPortOptions;
   readonly #clients = new Map<ClientSocket, Client>();
   readonly #args = new Args();
-  /** Hashes of the valid logins; empty if the port is open. */
+  /** Hashes of the logins in the configuration. */
   readonly #logins = new Set<string>();
 
   constructor(options: InfoPortOptions) {
@@ -51,8 +59,15 @@ export class InfoPort implements ClientEvents {
     if (masteruser !== '') this.#logins.add(loginHash(latin1(masteruser), latin1(masterauth)));
   }
 
+  get #isOpen(): boolean {
+    const { logins } = this.#options;
+    return (
+      this.#logins.size === 0 && (logins?.hasUsers !== true || typeof logins.find('default')?.passwords === 'string')
+    );
+  }
+
   connected(socket: ClientSocket): void {
-    const isOpen = this.#logins.size === 0;
+    const isOpen = this.#isOpen;
     if (isOpen && this.#options.values['protected-mode'] && !socket.isLoopback)
       return end(socket, '-DENIED this node accepts only local clients: set requirepass, or "protected-mode no"');
     if (this.#clients.size >= INFO_CLIENTS_MAX) return end(socket, '-ERR max number of clients reached');
@@ -62,19 +77,24 @@ export class InfoPort implements ClientEvents {
       inlineMax: INFO_BUFFER_BYTES_MAX,
       queryBufferBytesMax: INFO_BUFFER_BYTES_MAX,
     });
-    this.#clients.set(socket, { decoder, isLoggedIn: isOpen });
+    this.#clients.set(socket, { decoder, isLoggedIn: isOpen, isWaiting: false, hasEnded: false });
   }
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
     const client = this.#clients.get(socket);
     if (client === undefined) return;
     client.decoder.feed(chunk);
-    for (let sentBytes = 0; !socket.closing;) {
+    this.#serve(socket, client);
+  }
+
+  #serve(socket: ClientSocket, client: Client): void {
+    for (let sentBytes = 0; !socket.closing && !client.isWaiting;) {
       const result = client.decoder.next(this.#args);
       if (result === 'incomplete') return;
       if (result === 'error') return end(socket, `-ERR ${client.decoder.error}`);
       if (this.#args.is(0, 'QUIT')) return end(socket, '+OK');
-      sentBytes += write(socket, this.#reply(client));
+      const reply = this.#args.is(0, 'AUTH') ? this.#logIn(socket, client) : this.#reply(client);
+      if (reply !== undefined) sentBytes += write(socket, reply);
       // Consensus shares this thread, and must not wait for a long pipeline.
       if (Math.max(sentBytes, socket.bufferedBytes) > INFO_BUFFER_BYTES_MAX) socket.destroy();
     }
@@ -82,7 +102,6 @@ export class InfoPort implements ClientEvents {
 
   #reply(client: Client): string {
     const args = this.#args;
-    if (args.is(0, 'AUTH')) return this.#logIn(client);
     // ioredis 6 falls back to RESP2 only at this code. At any other error it drops its queued commands and subscriptions.
     if (args.is(0, 'HELLO') && args.count > 1 && args.is(1, '3'))
       return `-NOPROTO a node without data speaks only RESP2${client.isLoggedIn ? `: ${this.#options.refusal()}` : ''}`;
@@ -93,18 +112,44 @@ export class InfoPort implements ClientEvents {
     return `$${Buffer.byteLength(text)}\r\n${text}`;
   }
 
-  #logIn(client: Client): string {
+  /** Returns undefined if the reply comes later. */
+  #logIn(socket: ClientSocket, client: Client): string | undefined {
     const args = this.#args;
     if (args.count < 2 || args.count > 3) return "-ERR wrong number of arguments for 'auth' command";
-    const login = loginHash(args.count === 3 ? args.latin1(1) : 'default', args.latin1(args.count - 1));
-    if (this.#logins.size > 0 && !this.#logins.has(login))
-      return '-WRONGPASS a node without data knows only the requirepass and the masteruser of its configuration';
-    client.isLoggedIn = true;
-    return '+OK';
+    const [user, password] = [args.count === 3 ? args.latin1(1) : 'default', args.latin1(args.count - 1)];
+    const judge = (): string => {
+      if (!this.#accepts(user, password))
+        return '-WRONGPASS a node without data takes only the passwords of default, its masteruser, and users with all rights';
+      client.isLoggedIn = true;
+      return '+OK';
+    };
+    const resume = (): void => {
+      client.isWaiting = false;
+      socket.resume();
+      write(socket, judge());
+      this.#serve(socket, client);
+      if (client.hasEnded) this.ended(socket);
+    };
+    if (this.#options.logins?.refreshes(resume) !== true) return judge();
+    client.isWaiting = true;
+    socket.pause();
+    return undefined;
+  }
+
+  #accepts(user: string, password: string): boolean {
+    const { logins, values } = this.#options;
+    const isOwn = this.#isOpen || this.#logins.has(loginHash(user, password));
+    if (this.#isOpen || logins?.hasUsers !== true) return isOwn;
+    const login = logins.find(user);
+    if (login === undefined || typeof login.passwords === 'string') return login !== undefined && isOwn;
+    const mayAsk = login.isFree || user === 'default' || user === latin1(values.masteruser);
+    return mayAsk && login.passwords.includes(sha256Hex(password));
   }
 
   ended(socket: ClientSocket): void {
-    socket.end();
+    const client = this.#clients.get(socket);
+    if (client?.isWaiting === true) client.hasEnded = true;
+    else socket.end();
   }
 
   drained(): void {}

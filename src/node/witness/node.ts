@@ -1,5 +1,7 @@
 // Runs a witness (`member-data no`): consensus on the main thread, without engine, data or snapshotter.
 import { randomBytes } from 'node:crypto';
+import { DataFiles } from '../../log/disk/data-files.ts';
+import { LogKeys } from '../../log/disk/log-keys.ts';
 import { WitnessEngine } from '../../log/consensus/witness-engine.ts';
 import { PinoLogger } from '../../platform/logger.ts';
 import { NodeClock } from '../../platform/node-clock.ts';
@@ -8,10 +10,11 @@ import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
 import { answerAsWitness } from '../../server/info/directive-alerts.ts';
 import { PeerQuestions } from '../../server/peer-questions.ts';
+import { LastLogins } from '../../server/sessions/last-logins.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
 import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
 import { CatchUp } from '../catch-up.ts';
-import { logIgnored } from '../config-files.ts';
+import { logIgnored, nodeConfigFiles } from '../config-files.ts';
 import { type Launch, openMember, setUpConsensus } from '../consensus-setup.ts';
 import { consensusSettingsOf, loggerOptionsOf } from '../consensus-start.ts';
 import { die } from '../die.ts';
@@ -33,13 +36,27 @@ export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefine
   logIgnored(loaded, logger);
   const clock = new NodeClock();
   const settings = consensusSettingsOf(values, 'none', launch);
-  const engine = engineOf(clock, logger, values);
+  const { engine, questions } = engineOf(clock, logger, values);
   const { consensus, facts } = await setUpConsensus(settings, openMember(settings, logger), {
     logger,
     tls: tls?.forPeers(),
     link: engine,
     // No thread serves reads here, so the lease has no reader.
     cell: { publish: () => undefined },
+  });
+  const logins = new LastLogins({
+    place: {
+      files: nodeConfigFiles,
+      dir: values.dir,
+      cipher: new DataFiles(LogKeys.of(values['object-store-key-file'], values['disk-encryption'])),
+      clusterId: facts.clusterId,
+      log: logger,
+      monotonicMs: () => clock.monotonicMs(),
+    },
+    clock,
+    questions,
+    hasOthers: true,
+    isOutdated: () => true,
   });
   process.on('uncaughtException', (thrown) => die(logger, thrown.message, thrown));
   let isStopping = false;
@@ -75,6 +92,7 @@ export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefine
 
   const port = new InfoPort({
     values,
+    logins,
     logger,
     info: (sections) => infoText(state(), sections),
     refusal: () => refusalText(state()),
@@ -96,12 +114,17 @@ export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefine
   notifyReady();
 }
 
-function engineOf(clock: NodeClock, logger: PinoLogger, values: Readonly<ConfigValues>): WitnessEngine {
-  // A witness only answers, so it needs no ids for questions, and has no replies to flush.
+function engineOf(
+  clock: NodeClock,
+  logger: PinoLogger,
+  values: Readonly<ConfigValues>,
+): { engine: WitnessEngine; questions: PeerQuestions } {
+  const boot = randomBytes(4).readUInt32LE();
+  // A witness writes each reply at once, so it has none to flush.
   const questions: PeerQuestions = new PeerQuestions({
     clock,
     log: logger,
-    boot: () => 0,
+    boot: () => boot,
     send: (to, bytes) => engine.toEngine(to, bytes),
     flush: () => undefined,
   });
@@ -111,8 +134,9 @@ function engineOf(clock: NodeClock, logger: PinoLogger, values: Readonly<ConfigV
     logger,
     onStopped: () => process.exit(0),
     fromEngine: (from, payload) => void questions.receive(from, payload),
+    peersMet: (others) => questions.peersMet(others),
   });
-  return engine;
+  return { engine, questions };
 }
 
 function probesOf(

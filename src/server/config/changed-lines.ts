@@ -1,6 +1,6 @@
-// Makes an edit of a node's configuration take effect on the whole cluster. The node keeps a note of its replicated lines
-// (line-note.ts), and logs those that have changed since its last start. Apply judges them
-// (src/engine/machine/line-edits.ts).
+// Makes an edit of a node's configuration take effect on the whole cluster. The node keeps a note (line-note.ts) of its
+// replicated settings and its users (login-lines.ts), and logs those that have changed since its last start. Apply
+// judges them (src/engine/machine/line-edits.ts).
 //
 // What must hold:
 // - The note has an edit's id before the edit is logged, and keeps it until it is applied. So a node that crashes logs the
@@ -10,47 +10,79 @@
 // - A late line catches up with the earliest missed edit of its value, so that the edits behind that one stay late too.
 // - The lines at a first start are no edits. Only after a restore, a line counts that protects the backup more than the
 //   setting of the restored moment does.
+// - A user's line that is missing keeps its noted value, so its return is no edit.
 import type { Alert } from '../../base/alert.ts';
+import { must } from '../../base/assert.ts';
 import { protectsMore } from '../../base/backup-policy.ts';
-import { errorText, OperationalError } from '../../base/errors.ts';
+import { OperationalError } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
-import {
-  isReplicatedSetting,
-  REPLICATED_SETTING_NAMES,
-  settingNamesAt,
-  type SettingList,
-} from '../../base/replicated-settings.ts';
+import { isReplicatedSetting, settingNamesAt, type SettingList } from '../../base/replicated-settings.ts';
+import { DEFAULT_USER } from '../../commands/acl/user.ts';
 import { lineName } from '../../commands/stamps.ts';
-import { type CountedEdit, countedEdits, heedsLine, missedEdits, valueHash } from '../../engine/machine/line-edits.ts';
+import {
+  type CountedEdit,
+  countedEdits,
+  heedsLine,
+  IN_EFFECT_MS,
+  missedEdits,
+  userOfLine,
+  valueHash,
+} from '../../engine/machine/line-edits.ts';
 import { type LineEdit, putLineEdits, putSettings, RecordKind } from '../../engine/machine/record-codec.ts';
 import { hasLineEdits } from '../../old/settings.ts';
 import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
+import type { Login } from '../sessions/last-logins.ts';
+import { loginOf, notePlaceOf } from '../sessions/login-keeper.ts';
 import type { LineKeeper } from './config.ts';
 import {
   editedNote,
   firstNote,
   type Had,
+  isNote,
   type Lines,
+  type LineValue,
   type Note,
   NOTE_FILE,
   type NotedLine,
-  parseNote,
   rewrittenNote,
+  type Seen,
   startedNote,
 } from './line-note.ts';
+import {
+  changeTimes,
+  DEFAULT_LINE,
+  isInEffect,
+  linesAfter,
+  type LoginLine,
+  LoginReader,
+  madeMsOf,
+  stateOfLine,
+} from './login-lines.ts';
+import { type NoteCipher, NoteFile } from './note-file.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'log' | 'monotonicMs' | 'options' | 'services'>;
+type Host = Pick<ServerHost, 'accounts' | 'engine' | 'log' | 'monotonicMs' | 'options' | 'services' | 'table'>;
+type Edited = NotedLine & { readonly line: string; readonly edits: readonly string[] };
 type Overruled = ReturnType<Host['options']['config']['overruled']>;
 
 const ID_DIGITS = 16;
-/** Pause before a record or a write that has failed is tried again. */
+/** Pause before a record that has failed is tried again. */
 const RETRY_MS = 2000;
 /** Longest wait for the changes that other shards have made while this node was down. */
 const SHARDS_MS_MAX = 5000;
 
+/** Most users that an alert names. */
+const NAMED_MAX = 10;
+
 const lineOf = (setting: string): string => lineName('setting', setting);
 const linesOf = (settings: SettingList): Lines => new Map(settings.map(([name, value]) => [lineOf(name), value]));
+/** Returns the name that a line has in a record: a setting's own, or a user's with its kind. */
+const recordName = (line: string): string => (userOfLine(line) === undefined ? line.slice(lineOf('').length) : line);
+
+function namesOf(lines: readonly string[]): string {
+  const names = lines.slice(0, NAMED_MAX).map((line) => Buffer.from(line, 'latin1').toString());
+  return names.join(', ') + (lines.length > NAMED_MAX ? ` and ${lines.length - NAMED_MAX} more` : '');
+}
 
 export class ChangedLines implements Service, LineKeeper {
   readonly #server: Host;
@@ -58,7 +90,18 @@ export class ChangedLines implements Service, LineKeeper {
   readonly #bornMs: number;
   /** True if this is the first start in a restored directory. */
   readonly #followsRestore: boolean;
+  readonly #file: NoteFile<Note>;
+  readonly #reader: LoginReader;
+  /** Noted lines of users, with their rules. */
+  readonly #logins: Map<string, LoginLine>;
+  /** Noted lines of users that the configuration lacks, although that removes nobody. */
+  readonly #missing: Set<string>;
   #note: Note;
+  /** Lines of this note with edits to log, and those that are overruled. There may be thousands of users to search. */
+  #found:
+    { readonly note: Note; readonly edited: readonly Edited[]; readonly overruled: readonly string[] } | undefined;
+  /** Count of the machine's stamps at the last look at them. */
+  #stampsSeen = -1;
   /** Note that the file has, or was last meant to get. */
   #saved: Note | undefined;
   /** The node's start in log time, and the monotonic time at which it first had a leader. */
@@ -67,21 +110,30 @@ export class ChangedLines implements Service, LineKeeper {
   #record: 'none' | 'sent' | 'applied' = 'none';
   /** Time at which to send that record again; 0 unless it has failed. */
   #resendMs = 0;
-  /** Time at which to write the note again, after a failure. */
-  #resaveMs = Infinity;
 
-  constructor(server: Host, isRestored: boolean) {
+  constructor(server: Host, isRestored: boolean, cipher?: NoteCipher) {
     this.#server = server;
     this.#bornMs = server.monotonicMs();
+    this.#file = new NoteFile(notePlaceOf(server, cipher), NOTE_FILE);
+    this.#reader = new LoginReader(server);
     const { clusterId, config } = server.options;
-    const lines = linesOf(config.givenSettings);
-    const stored = (this.#saved = this.#load());
-    const covered = new Set(settingNamesAt(stored?.version ?? 0).map(lineOf));
+    const stored = (this.#saved = this.#file.load(isNote));
     this.#followsRestore = isRestored && stored === undefined;
-    this.#note =
-      stored === undefined
-        ? firstNote(clusterId, lines)
-        : editedNote(stored, lines, (name) => covered.has(name), this.#newId);
+    const before = stored ?? firstNote(clusterId, new Map());
+    ({ lines: this.#logins, missing: this.#missing } = linesAfter(before, this.#reader.atStart));
+    const lines = new Map(linesOf(config.givenSettings));
+    for (const [name, { value }] of this.#logins) lines.set(name, value);
+    for (const name of this.#missing) lines.set(name, before.lines[name]!.value);
+    const settings = new Set(settingNamesAt(before.version).map(lineOf));
+    const isCovered = (name: string): boolean => settings.has(name) || userOfLine(name) !== undefined;
+    const note = stored === undefined ? firstNote(clusterId, lines) : editedNote(stored, lines, isCovered, this.#newId);
+    for (const name of this.#logins.keys()) {
+      const line = note.lines[name]!;
+      const madeMs = line.madeMs ?? (line.edits && madeMsOf(note.seen[name], line.value));
+      note.lines[name] = { ...line, madeMs, missingMs: undefined };
+    }
+    const seen = Object.fromEntries(Object.entries(note.seen).map(([name, { timeMs }]) => [name, { timeMs }]));
+    this.#note = { ...note, seen, password: this.#reader.passwordAtStart ?? note.password };
     config.lineKeeper = this;
   }
 
@@ -91,45 +143,125 @@ export class ChangedLines implements Service, LineKeeper {
     return this.#resendMs === 0 && this.#edited.length > 0;
   }
 
-  /** Settings whose edits are still to be logged. */
-  get #edited(): Array<NotedLine & { readonly name: string; readonly edits: readonly string[] }> {
-    return REPLICATED_SETTING_NAMES.flatMap((name) => {
-      const line = this.#note.lines[lineOf(name)];
-      return line?.edits === undefined ? [] : { ...line, name, edits: line.edits };
-    });
+  get lostPassword(): string | undefined {
+    return this.#reader.passwordAtStart === undefined ? this.#note.password : undefined;
+  }
+
+  get #lists(): { readonly edited: readonly Edited[]; readonly overruled: readonly string[] } {
+    const note = this.#note;
+    if (this.#found?.note === note) return this.#found;
+    const lines = Object.entries(note.lines).filter(([name]) => !this.#missing.has(name));
+    const edited = lines.flatMap(([line, noted]) => (noted.edits ? { ...noted, line, edits: noted.edits } : []));
+    const overruled = lines.flatMap(([line, { isOverruled }]) => (isOverruled === true ? line : []));
+    this.#found = { note, edited, overruled };
+    return this.#found;
+  }
+
+  /** Lines whose edits are still to be logged. */
+  get #edited(): readonly Edited[] {
+    return this.#lists.edited;
+  }
+
+  newerLogin(name: string): Login | 'none' | undefined {
+    if (this.#edited.length === 0) return undefined;
+    const line = lineName('user', name);
+    const [noted, given] = [this.#note.lines[line], this.#logins.get(line)];
+    if (noted?.edits === undefined || noted.madeMs === IN_EFFECT_MS || given === undefined) return undefined;
+    return loginOf(stateOfLine(given));
   }
 
   applied(): void {
-    if (this.#start === undefined || this.#record === 'applied') this.#review();
+    const { stamps } = this.#server.engine.machine;
+    if (this.#start === undefined || this.#record === 'applied' || stamps.changes !== this.#stampsSeen) this.#review();
   }
 
   stateChanged(): void {
     this.applied();
   }
 
-  tick(nowMs: number): void {
+  tick(): void {
     this.#review();
-    if (nowMs >= this.#resaveMs) this.#save();
+    this.#file.retry();
+  }
+
+  stop(): void {
+    if (this.#start !== undefined) this.#look();
   }
 
   #review(): void {
-    const { engine } = this.#server;
-    const { version } = engine.machine;
+    const { accounts, engine } = this.#server;
+    const { stamps, version } = engine.machine;
     if (engine.loading || engine.leader === 0 || !hasLineEdits(version)) return;
     const nowMs = this.#server.monotonicMs();
     if (this.#start === undefined || version > this.#note.version) {
       const isFirst = this.#start === undefined;
       this.#start ??= { logMs: engine.logClock.nowMs() - Math.ceil(nowMs - this.#bornMs), ledMs: nowMs };
       this.#note = startedNote(this.#note, Math.max(version, this.#note.version), this.#start.logMs);
+      for (const name of this.#missing) {
+        const line = this.#noted(name);
+        this.#update(name, { ...line, missingMs: line.missingMs ?? this.#start.logMs });
+      }
       if (isFirst && this.#followsRestore) this.#editProtectingLines(this.#start.logMs);
     }
     if (this.#record === 'applied') this.#settle(this.#start.logMs);
     if (!engine.isBehind) this.#forgetAgreed();
-    this.#assumeEdits();
-    if (this.#note !== this.#saved) this.#save();
-    if (this.#record === 'sent' || nowMs < this.#resendMs || this.#edited.length === 0) return;
+    if (this.#note !== this.#saved) this.#look();
+    else if (stamps.changes !== this.#stampsSeen) this.#file.paced(() => this.#look());
+    // The users that seed a cluster come first, or one edited user would be all that it gets.
+    if (this.#record === 'sent' || nowMs < this.#resendMs || this.#edited.length === 0 || !accounts.knowsUsers) return;
     const isCutOff = this.#lacksSharedItems;
     if (!isCutOff || nowMs - this.#start.ledMs >= SHARDS_MS_MAX) this.#send(this.#start.logMs, isCutOff);
+  }
+
+  /** Brings the note up to the machine's stamps, and saves it. */
+  #look(): void {
+    const { stamps, users } = this.#server.engine.machine;
+    this.#assumeEdits();
+    // The record that is on its way settles all edits, so none may be added meanwhile.
+    if (this.#record === 'none') {
+      this.#stampsSeen = stamps.changes;
+      this.#seeChanges();
+    }
+    if (users.isDefaultSet && this.#note.password !== undefined) {
+      this.#note = { ...this.#note, password: undefined };
+      this.#server.accounts.configured();
+    }
+    if (this.#note !== this.#saved) this.#save();
+  }
+
+  /**
+   * Notes for each user that has changed whether its line was edited before. An edited line that the change has put in
+   * effect, as ACL LOAD does, becomes the noted one.
+   */
+  #seeChanges(): void {
+    const { stamps, users } = this.#server.engine.machine;
+    const times = changeTimes(stamps);
+    const before = this.#note.seen;
+    if (times.every(([name, timeMs]) => before[name]?.timeMs === timeMs)) return;
+    const given = this.#reader.now();
+    const lines = given && linesAfter(this.#note, given).lines;
+    const seen: Record<string, Seen> = {};
+    for (const [name, timeMs] of times) {
+      const [line, noted] = [lines?.get(name), this.#note.lines[name]];
+      seen[name] = before[name]?.timeMs === timeMs ? before[name] : { timeMs };
+      if (seen[name] === before[name] || line === undefined) continue;
+      if (line.value === noted?.value && !this.#missing.has(name)) continue;
+      if (noted?.edits === undefined && isInEffect(users, userOfLine(name)!, line))
+        this.#takeLine(name, line, { madeMs: IN_EFFECT_MS, edits: [this.#newId()] });
+      else seen[name] = { timeMs, edited: line.value };
+    }
+    this.#note = { ...this.#note, seen };
+  }
+
+  /** Makes a user's line the noted one, so that the next start finds no edit. */
+  #takeLine(name: string, line: LoginLine, more: Pick<NotedLine, 'edits' | 'madeMs'> = {}): void {
+    this.#logins.set(name, line);
+    this.#missing.delete(name);
+    this.#update(name, { value: line.value, sinceMs: this.#note.lines[name]?.sinceMs ?? this.#note.sinceMs, ...more });
+  }
+
+  #noted(name: string): NotedLine {
+    return must(this.#note.lines[name], 'the note has the line');
   }
 
   get #lacksSharedItems(): boolean {
@@ -137,12 +269,10 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   #update(name: string, line: NotedLine, had?: Had): void {
-    const note = this.#note;
-    this.#note = {
-      ...note,
-      lines: { ...note.lines, [name]: line },
-      had: { ...note.had, ...(had && { [name]: had }) },
-    };
+    this.#note.lines[name] = line;
+    if (had !== undefined) this.#note.had[name] = had;
+    // A new object tells that the note has changed.
+    this.#note = { ...this.#note };
   }
 
   #editProtectingLines(startedMs: number): void {
@@ -176,9 +306,12 @@ export class ChangedLines implements Service, LineKeeper {
 
   #send(startedMs: number, isCutOff: boolean): void {
     const edited = this.#edited;
-    const settings = edited.map(({ name, value }) => [name, value] as const);
-    const edits = edited.map(({ name, madeMs = startedMs, sinceMs, edits: ids }): LineEdit => {
-      const { known = '', assumed = '' } = this.#note.had[lineOf(name)] ?? {};
+    const settings = edited.map(({ line, value }): readonly [string, LineValue] => {
+      const rules = this.#logins.get(line)?.rules;
+      return [recordName(line), rules === undefined ? value : `${value} ${rules}`];
+    });
+    const edits = edited.map(({ line, madeMs = startedMs, sinceMs, edits: ids }): LineEdit => {
+      const { known = '', assumed = '' } = this.#note.had[line] ?? {};
       return { id: ids.at(-1)!, madeMs, sinceMs, had: [known, ...ids.slice(0, -1)], assumed };
     });
     this.#record = 'sent';
@@ -202,27 +335,35 @@ export class ChangedLines implements Service, LineKeeper {
 
   /** Ends the edits that apply has judged. */
   #settle(startedMs: number): void {
-    const { engine, log, options } = this.#server;
+    const { engine, log } = this.#server;
     const { role, stamps } = engine.machine;
-    const differing = new Set(options.config.overruled().map(({ directive }) => directive));
-    for (const { name, value, edits } of this.#edited) {
-      const counted = countedEdits(stamps, lineOf(name));
+    for (const { line, value, edits, madeMs } of this.#edited) {
+      const counted = countedEdits(stamps, line);
       const own = counted.find(({ id }) => id === edits.at(-1));
       const caughtUp = (...had: Array<string | undefined>): string | undefined =>
         own?.id ?? missedEdits(counted, [...had, ...edits]).find(({ hash }) => hash === valueHash(value))?.id;
-      const { known, assumed } = this.#note.had[lineOf(name)] ?? {};
+      const { known, assumed } = this.#note.had[line] ?? {};
       const reached = caughtUp(known, assumed);
-      const sinceMs = Math.max(startedMs, counted.at(-1)?.timeMs ?? 0);
-      const isOverruled = heedsLine(role, name) && (differing.has(name) || this.#lacksSharedItems);
+      const sinceMs = counted.reduce((latest, { timeMs }) => Math.max(latest, timeMs), startedMs);
+      const differs = this.#differs(line);
+      const isOverruled = heedsLine(role, recordName(line)) && (differs || this.#lacksSharedItems);
       this.#update(
-        lineOf(name),
+        line,
         { value, sinceMs, isAhead: reached === undefined, isOverruled },
         { known: caughtUp(known) ?? known, assumed: reached ?? assumed },
       );
-      if (own !== undefined && !differing.has(name))
-        log.info({ directive: name }, 'a changed line of the configuration now applies to all nodes');
+      if (own !== undefined && !differs && madeMs !== IN_EFFECT_MS)
+        log.info({ directive: recordName(line) }, 'a changed line of the configuration now applies to all nodes');
     }
     this.#record = 'none';
+  }
+
+  /** Returns whether the cluster has another value than this line. */
+  #differs(line: string): boolean {
+    const { engine, options } = this.#server;
+    const given = this.#logins.get(line);
+    if (given !== undefined) return !isInEffect(engine.machine.users, userOfLine(line)!, given);
+    return options.config.overruled().some(({ directive }) => lineOf(directive) === line);
   }
 
   /**
@@ -230,10 +371,9 @@ export class ChangedLines implements Service, LineKeeper {
    * the shards are level, another one may still have a change that wins.
    */
   #forgetAgreed(): void {
-    for (const [name, line] of Object.entries(this.#note.lines)) {
-      if (line.isOverruled !== true || this.#overruled.some(({ directive }) => lineOf(directive) === name)) continue;
-      if (!this.#lacksSharedItems) this.#update(name, { ...line, isOverruled: false });
-    }
+    for (const name of this.#lists.overruled)
+      if (!this.#differs(name) && !this.#lacksSharedItems)
+        this.#update(name, { ...this.#noted(name), isOverruled: false });
   }
 
   get #overruled(): Overruled {
@@ -252,84 +392,109 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   ownAlerts(): readonly Alert[] {
-    const { engine, options } = this.#server;
-    if (engine.loading) return [];
-    const member = options.config.values['node-id'];
-    const told = (overruled: Overruled, what: string): string[] => {
+    return this.#server.engine.loading ? [] : [...this.#overruledAlerts(), ...this.#missingAlerts()];
+  }
+
+  #overruledAlerts(): Alert[] {
+    const { config } = this.#server.options;
+    const member = config.values['node-id'];
+    const told = (overruled: Overruled, users: readonly string[], what: string): string[] => {
       const lines = overruled.map(
         ({ directive, given, inForce }) => `${directive} is ${inForce || '""'}, not ${given || '""'}`,
       );
+      if (users.length > 0) lines.push(namesOf(users));
       return lines.length === 0 ? [] : [`${what}: ${lines.join('; ')}`];
     };
-    const doubted = options.config.overruled().filter(({ directive }) => this.#isDoubted(directive));
+    const users = this.#lists.overruled.filter((line) => this.#logins.has(line));
+    const doubted = config.overruled().filter(({ directive }) => this.#isDoubted(directive));
     const texts = [
-      ...told(this.#overruled, `A changed line of ${member} has no effect, since the cluster has a newer change`),
-      ...told(doubted, `A line of ${member} is overruled by that of a member whose configuration may be outdated`),
+      ...told(
+        this.#overruled,
+        users,
+        `A changed line of ${member} has no effect, since the cluster has a newer change`,
+      ),
+      ...told(doubted, [], `A line of ${member} is overruled by that of a member whose configuration may be outdated`),
     ];
     if (texts.length === 0) return [];
-    return [
-      {
-        name: 'line-overruled',
-        severity: 'warning',
-        member,
-        text: texts.join('. '),
-        advice:
-          "If you want the line's value, give it by CONFIG SET. Otherwise correct the line, or run CONFIG REWRITE there",
-      },
+    const advice =
+      users.length === 0
+        ? "If you want the line's value, give it by CONFIG SET. Otherwise correct the line, or run CONFIG REWRITE there"
+        : 'An old login may still work. If you want what the lines say, give it by ACL LOAD, ACL SETUSER, ACL DELUSER ' +
+          'or CONFIG SET. Otherwise correct the lines, or run ACL SAVE there';
+    return [{ name: 'line-overruled', severity: 'warning', member, text: texts.join('. '), advice }];
+  }
+
+  /** Alerts of missing lines, until a command has changed their users. */
+  #missingAlerts(): Alert[] {
+    const { engine, options } = this.#server;
+    const { stamps, users } = engine.machine;
+    const { aclfile, 'node-id': member } = options.config.values;
+    const isLeft = (line: string): boolean => {
+      const name = userOfLine(line)!;
+      const user = users.find(name);
+      if (user === undefined || (user === users.default && user.isFree && user.state.needsNoPassword)) return false;
+      return (stamps.find('user', name)?.timeMs ?? 0) < (this.#noted(line).missingMs ?? Infinity);
+    };
+    const lines = new Set(this.#missing.values().filter(isLeft));
+    if (this.lostPassword !== undefined) lines.add(DEFAULT_LINE);
+    const texts = [
+      ...(lines.size === 0
+        ? []
+        : [`The configuration of ${member} has lost logins, which stay in force: ${namesOf([...lines])}`]),
+      ...(aclfile !== '' && this.#reader.now() === undefined
+        ? [`The aclfile of ${member} is missing, or its files have an error`]
+        : []),
     ];
+    if (texts.length === 0) return [];
+    const advice =
+      'Put the users or the requirepass back, and restart the node. Or decide by a command: ACL DELUSER removes a ' +
+      'user, ACL SETUSER keeps one, ACL SAVE writes the aclfile, and CONFIG SET requirepass sets a password or none';
+    return [{ name: 'logins-missing', severity: 'warning', member, text: texts.join('. '), advice }];
+  }
+
+  /** Throws while an edit that could change something is not in the log: the files must keep it until then. */
+  #demandLogged(): void {
+    if (this.#edited.some(({ madeMs }) => madeMs !== IN_EFFECT_MS))
+      throw new OperationalError('CONFIG', 'the changed lines of the configuration are not in the log yet; try again');
   }
 
   rewrite(settings: SettingList, write: () => void): void {
-    if (this.#edited.length > 0)
-      throw new OperationalError('CONFIG', 'the changed lines of the configuration are not in the log yet; try again');
-    const lines = linesOf(settings);
+    this.#demandLogged();
+    const lines = new Map(linesOf(settings));
+    for (const name of [...this.#logins.keys(), ...this.#missing]) lines.set(name, this.#noted(name).value);
     // A node without a note writes none before its start counts.
     const hasFile = this.#saved !== undefined;
-    if (hasFile) this.#write(rewrittenNote(this.#note, lines, true));
+    if (hasFile) this.#file.write(rewrittenNote(this.#note, lines, true));
     try {
       write();
       this.#note = rewrittenNote(this.#note, lines, false);
+      const password = this.#reader.now()?.get(DEFAULT_LINE);
+      const isWritten = password !== undefined && isInEffect(this.#server.engine.machine.users, DEFAULT_USER, password);
+      if (isWritten && password.value !== lines.get(DEFAULT_LINE)) this.#takeLine(DEFAULT_LINE, password);
     } finally {
       if (hasFile) this.#save();
     }
   }
 
-  get #file(): string {
-    return `${this.#server.options.config.values.dir}/${NOTE_FILE}`;
-  }
-
-  #load(): Note | undefined {
-    const { clusterId, config } = this.#server.options;
-    try {
-      if (!config.files.names(config.values.dir).includes(NOTE_FILE)) return undefined;
-      const note = parseNote(Buffer.from(config.files.read(this.#file)).toString());
-      return note.cluster === clusterId ? note : undefined;
-    } catch (thrown) {
-      this.#server.log.warn(
-        { file: this.#file, error: errorText(thrown) },
-        "the note of this node's lines cannot be read, so no changed line takes effect at this start",
-      );
-      return undefined;
+  /** A crash before the note is written does no harm: the next start then gives the users the rules that they have. */
+  saveUsers(write: () => void): void {
+    this.#demandLogged();
+    write();
+    const given = this.#reader.now();
+    if (given === undefined) return;
+    for (const name of [...this.#logins.keys(), ...this.#missing]) {
+      if (given.has(name)) continue;
+      this.#logins.delete(name);
+      this.#missing.delete(name);
+      delete this.#note.lines[name];
     }
-  }
-
-  #write(note: Note): void {
-    this.#server.options.config.files.replace(this.#file, Buffer.from(`${JSON.stringify(note)}\n`));
+    for (const [name, line] of given) this.#takeLine(name, line);
+    if (this.#saved !== undefined) this.#save();
   }
 
   /** Writes the note. A node must work on a full disk, and an edit that is logged again is then late. */
   #save(): void {
     this.#saved = this.#note;
-    try {
-      this.#write(this.#note);
-      this.#resaveMs = Infinity;
-    } catch (thrown) {
-      if (this.#resaveMs === Infinity)
-        this.#server.log.warn(
-          { file: this.#file, error: errorText(thrown) },
-          "the note of this node's lines cannot be saved; will retry",
-        );
-      this.#resaveMs = this.#server.monotonicMs() + RETRY_MS;
-    }
+    this.#file.save(this.#note);
   }
 }

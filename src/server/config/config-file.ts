@@ -68,7 +68,7 @@ export interface LoadedConfig {
   readonly passedOver: readonly string[];
   /** Values of the directives that Holdfast lacks, such as dbfilename, by their names in lower case. No secrets. */
   readonly ignoredValues: ReadonlyMap<string, string>;
-  /** Users from the file or its aclfile, a line each, for a cluster without users. */
+  /** Users from the file or its aclfile, a line each. */
   readonly users: readonly string[];
   /** Directives whose value is the environment's: from a variable, a file that one names, or the host name. */
   readonly ofEnvironment: ReadonlySet<DirectiveName>;
@@ -460,7 +460,7 @@ export function readGiven(
   files: ConfigFiles,
   file: string | undefined,
   args: readonly string[],
-): Pick<LoadedConfig, 'values' | 'sources'> {
+): Pick<LoadedConfig, 'values' | 'sources'> & { readonly users: readonly GivenUser[] } {
   const loader = new Loader(files);
   if (file !== undefined) loader.readFile(files.resolve('', file), 'command line', []);
   loader.readCommandLine(args);

@@ -61,12 +61,16 @@ export interface ClusterSettings {
   readonly version: number;
 }
 
-/** Keeps the note of the replicated settings that this node's configuration gives (changed-lines.ts). */
+/** Keeps the note of the replicated settings and the users that this node's configuration gives (changed-lines.ts). */
 export interface LineKeeper {
   /** True until the lines that were changed before this start are judged, or a try to log them has failed. */
   readonly isLogging: boolean;
   /** Calls `write`, after which the configuration gives these settings. Throws if the file was not written. */
   rewrite(settings: SettingList, write: () => void): void;
+  /** Calls `write`, which replaces the aclfile. Throws if the file was not written. */
+  saveUsers(write: () => void): void;
+  /** Slow hash of the requirepass that this node had before it became empty, while that password still guards it. */
+  readonly lostPassword: string | undefined;
 }
 
 const IMMUTABLE = "can't set immutable config";
@@ -185,6 +189,11 @@ export class Config {
 
   isGiven(name: DirectiveName): boolean {
     return this.#given.has(name);
+  }
+
+  /** Returns whether the value is that of a variable or a flag, whatever the file says. */
+  isAboveFile(name: DirectiveName): boolean {
+    return this.#aboveFile.has(name);
   }
 
   /** Returns the value in force. Requests ask, so this goes without the lookups of `#current`. */

@@ -1,11 +1,11 @@
 // Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
 // it changes. It is the file `lines.json` in the data directory:
-//   {cluster, version, sinceMs, lines: {"setting maxmemory": NotedLine}, had: {"setting maxmemory": Had}}
-// A line's name is the kind and the name of its item (src/commands/stamps.ts).
+//   {cluster, version, sinceMs, lines: {"setting maxmemory": NotedLine}, had: {"setting maxmemory": Had},
+//    seen: {"user app": Seen}, password}
+// A line's name is the kind and the name of its item (src/commands/stamps.ts). A user's value is a hash (login-lines.ts).
 //
 // Valid: the fields have their types. A note of another cluster counts as none.
 import { isCount, isRecord } from '../../base/checks.ts';
-import { OperationalError } from '../../base/errors.ts';
 
 export const NOTE_FILE = 'lines.json';
 
@@ -22,7 +22,10 @@ export interface NotedLine {
    * log.
    */
   readonly edits?: readonly string[] | undefined;
-  /** Log time of the node's first start with this value. Absent until that start counts. */
+  /**
+   * Log time of the node's first start with this value; absent until that start counts. An edited user has the time of
+   * its last change before the edit instead.
+   */
   readonly madeMs?: number | undefined;
   /** True if the line is unchanged since the first note that could have it. */
   readonly isFirst?: boolean | undefined;
@@ -32,6 +35,15 @@ export interface NotedLine {
   readonly former?: LineValue | undefined;
   /** True if the line was edited, and the cluster has had another value ever since. */
   readonly isOverruled?: boolean | undefined;
+  /** Log time of the first start at which this user's line was missing without effect. */
+  readonly missingMs?: number | undefined;
+}
+
+/** Last change of a user that the node has applied while it ran. */
+export interface Seen {
+  readonly timeMs: number;
+  /** Value that the user's line had in the files by then, if that was not the noted one. */
+  readonly edited?: string | undefined;
 }
 
 /** Ids of the last edits in the log that a node's line has had. */
@@ -48,9 +60,13 @@ export interface Note {
   readonly version: number;
   /** Log time of the node's last start, for lines that are added. */
   readonly sinceMs: number;
-  readonly lines: Readonly<Record<string, NotedLine>>;
+  readonly lines: Record<string, NotedLine>;
   /** Edits by the name of their line. They outlast the line, so that a return to their values counts as a new edit. */
-  readonly had: Readonly<Record<string, Had>>;
+  readonly had: Record<string, Had>;
+  /** Changes of users by the name of their line, also for users that have none. */
+  readonly seen: Readonly<Record<string, Seen>>;
+  /** Slow hash of the last requirepass that was not empty. It is dropped once the cluster has set the user default. */
+  readonly password?: string | undefined;
 }
 
 const linesOf = (lines: Lines, noted: (name: string, value: LineValue) => NotedLine): Note['lines'] =>
@@ -63,6 +79,7 @@ export const firstNote = (cluster: string, lines: Lines): Note => ({
   sinceMs: 0,
   lines: linesOf(lines, (_, value) => ({ value, sinceMs: 0, isFirst: true })),
   had: {},
+  seen: {},
 });
 
 /**
@@ -102,15 +119,10 @@ export function rewrittenNote(note: Note, lines: Lines, isWriting: boolean): Not
   return { ...note, lines: linesOf(lines, noted) };
 }
 
-/** Throws if the text is malformed. */
-export function parseNote(text: string): Note {
-  const value: unknown = JSON.parse(text);
-  if (isNote(value)) return value;
-  throw new OperationalError('DATA_DIR', 'this is no valid note of lines');
-}
-
-function isNote(value: unknown): value is Note {
-  const { cluster, version, sinceMs, lines, had } = Object(value) as Record<string, unknown>;
+export function isNote(value: unknown): value is Note {
+  const { cluster, version, sinceMs, lines, had, seen, password = '' } = Object(value) as Record<string, unknown>;
+  const hasSeen = isRecord(seen) && Object.values(seen).every((one) => isRecord(one) && isCount(one['timeMs']));
+  if (!hasSeen || typeof password !== 'string') return false;
   const hasLines = isRecord(lines) && Object.values(lines).every(isNotedLine);
   const hasIds = isRecord(had) && Object.values(had).every(isHad);
   return typeof cluster === 'string' && isCount(version) && isCount(sinceMs) && hasLines && hasIds;

@@ -48,7 +48,8 @@ export class RunningConfig implements ConfigApi {
 
   /** True if this node's requirepass is outdated, and must not pass for the cluster's password. */
   get #hidesPassword(): boolean {
-    return this.#isOverruled(this.#server.options.config.values.requirepass);
+    const { lineKeeper, values } = this.#server.options.config;
+    return lineKeeper?.lostPassword !== undefined || this.#isOverruled(values.requirepass);
   }
 
   /** Returns whether the default user is set, and to something other than this requirepass. */
@@ -144,6 +145,7 @@ export class RunningConfig implements ConfigApi {
     const { engine, options } = this.#server;
     const { startingPassword } = options.config;
     if (startingPassword === '' || engine.loading || engine.leader === 0) return;
+    if (options.config.lineKeeper?.isLogging === true) return;
     const { users } = engine.machine;
     const passwords = users.isDefaultSet ? users.default.state.passwords.join() : undefined;
     if (passwords === this.#passwordsCompared) return;
@@ -152,7 +154,7 @@ export class RunningConfig implements ConfigApi {
     options.logger.warn(
       {},
       "the requirepass of this node's configuration no longer applies, since the cluster has changed the password of " +
-        'the user default: correct it, as a starting node and the commands that read the configuration still use it',
+        'the user default: correct it, as the commands that read the configuration still use it',
     );
   }
 

@@ -55,7 +55,7 @@ export class Auditor {
     const command = `ACL ${subcommand.toUpperCase()}`;
     const names =
       command === 'ACL LOAD'
-        ? args.map((line) => line.split(' ')[1]!)
+        ? args.flatMap((line) => (line.startsWith('user ') ? line.split(' ')[1]! : []))
         : command === 'ACL SETUSER'
           ? args.slice(0, 1)
           : args;

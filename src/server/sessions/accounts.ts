@@ -4,14 +4,23 @@
 // Invariants:
 // - A login is judged by the users at the time of the request, on every node: if a leader is known, the log confirms
 //   them as for a linearizable read. The same holds for a command before it is refused.
-// - Files give users only to a cluster without any, so a starting node never brings back a deleted user. Until then, a
-//   node with users in its files serves nobody.
+// - Where the log cannot confirm the users, a login must also satisfy any newer change that the node knows of.
+// - A cluster without users takes those of a node's files, and until then that node serves nobody. Later only changed
+//   lines count (src/server/config/changed-lines.ts), so a starting node never brings back a deleted user.
 import { assert, must } from '../../base/assert.ts';
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
+import { slowHashHex } from '../../base/sha.ts';
 import { CHALLENGE_DIGITS, loginSecretsOf, snapshotterProof } from '../../base/snapshotter-login.ts';
-import type { AccountApi, Denied, RefusedEntry, UserFileApi, Where } from '../../commands/acl/api.ts';
+import {
+  type AccountApi,
+  type Denied,
+  KEEP_PASSWORDS,
+  type RefusedEntry,
+  type UserFileApi,
+  type Where,
+} from '../../commands/acl/api.ts';
 import type { AuditedEvent } from '../../commands/acl/audited.ts';
 import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import { allowsChannel } from '../../commands/acl/rights.ts';
@@ -28,6 +37,7 @@ import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/connection/client.ts';
 import { Errors } from '../../commands/errors.ts';
 import { RecordKind } from '../../engine/machine/record-codec.ts';
+import { hasLineEdits } from '../../old/settings.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -49,18 +59,24 @@ type Host = Pick<
   | 'options'
   | 'pubsub'
   | 'resumeSoon'
+  | 'services'
   | 'sessions'
   | 'stats'
   | 'table'
 >;
 
 const UNKNOWN_USER = '(unknown)';
+/** Hash that no password has. */
+const NO_PASSWORD = '0'.repeat(64);
 const SEED_RETRY_MS = 1000;
 /** Age up to which a change counts as known at once: clocks differ, and a write takes time. */
 const AT_ONCE_MS = 1000;
 
 /** Compares hashes, so that the time taken tells nothing about the secret. */
 const isSame = (given: string, secret: string): boolean => hashOf(given) === hashOf(secret);
+
+const defaultLineIn = (lines: readonly string[]): string | undefined =>
+  lines.find((line) => line.startsWith(`user ${DEFAULT_USER} `));
 
 interface Login {
   readonly user: User;
@@ -84,6 +100,10 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #withNewRights = new Set<User>();
   /** Challenges that snapshotters have yet to answer. */
   readonly #challenges = new WeakMap<SessionApi, string>();
+  /** Hash of the requirepass that the configuration has lost, once a client has given it. */
+  #lostPassword = NO_PASSWORD;
+  /** Line of the default user that the aclfile last had at the start, at an ACL LOAD or at an ACL SAVE. */
+  #defaultLine: string | undefined;
   #isSeeding = false;
   #hasCompared = false;
 
@@ -92,6 +112,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     this.#refused = new RefusedLog(() => server.options.config.values['acllog-max-len']);
     this.#tokens = new TokenLogins(server);
     this.#auditor = new Auditor(server.options.audit);
+    this.#defaultLine = defaultLineIn(server.options.config.users);
   }
 
   get #users(): Users {
@@ -105,8 +126,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   /** Reads requirepass again. */
   configured(): void {
-    const { requirepass } = this.#server.options.config.values;
-    this.#users.ownPassword = requirepass === '' ? undefined : hashOfRequirepass(requirepass);
+    const { lineKeeper, values } = this.#server.options.config;
+    const lost = lineKeeper?.lostPassword === undefined ? undefined : this.#lostPassword;
+    this.#users.ownPassword = values.requirepass === '' ? lost : hashOfRequirepass(values.requirepass);
   }
 
   setDefaultPassword(password: string, done: (error: string | undefined) => void): void {
@@ -124,7 +146,15 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   get isOpen(): boolean {
     const { isOn, needsNoPassword } = this.#users.default.state;
-    return isOn && needsNoPassword && !this.mustSeed;
+    return isOn && needsNoPassword && !this.mustSeed && !this.#isRevoked(DEFAULT_USER, () => false);
+  }
+
+  /** Returns whether a change that this node has yet to apply ends a login. `fits` judges a user's new passwords. */
+  #isRevoked(name: string, fits: (hashes: readonly string[]) => boolean): boolean {
+    return this.#server.services.some((service) => {
+      const login = service.newerLogin?.(name);
+      return login === 'none' || (typeof login?.passwords === 'object' && !fits(login.passwords));
+    });
   }
 
   get knowsUsers(): boolean {
@@ -155,13 +185,19 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       return false;
     }
     if (this.#loggingIn.has(session)) return true;
-    // Without a leader, the users known here must suffice: an operator must get in to repair the cluster.
-    if (engine.leader === 0 || engine.lacksState || engine.reads.admit(LINEARIZABLE)) return false;
-    this.#loggingIn.set(session, false);
-    engine.reads.take(LINEARIZABLE, () => {
+    const resume = (): void => {
       this.#loggingIn.set(session, true);
       this.#server.resumeSoon(session);
-    });
+    };
+    // Without a leader, what the connected members know must suffice: an operator must get in to repair the cluster.
+    if (engine.leader === 0 || engine.lacksState) {
+      const waits = this.#server.services.some((service) => service.refreshesLogins?.(resume) === true);
+      if (waits) this.#loggingIn.set(session, false);
+      return waits;
+    }
+    if (engine.reads.admit(LINEARIZABLE)) return false;
+    this.#loggingIn.set(session, false);
+    engine.reads.take(LINEARIZABLE, resume);
     return true;
   }
 
@@ -175,7 +211,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const by = this.isToken(password) ? 'token' : 'password';
     const found = by === 'token' ? this.#byToken(connection, name, password) : this.#byPassword(name, password);
     if ('reason' in found) {
-      if (!this.knowsUsers) return this.noUsersError;
+      const mayChange = this.#server.services.some((one) => one.newerLogin?.(found.username ?? name) !== undefined);
+      if (!this.knowsUsers || mayChange) return this.noUsersError;
       // Other protocols may take any request before a login for one, so a name that no user has may be a piece of data.
       const mayBeData =
         this.#server.protocolOf(connection.socket) !== undefined && this.#users.find(name) === undefined;
@@ -245,7 +282,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   #byPassword(name: string, password: string): Login | Refusal {
     const user = this.#users.find(name);
-    if (user?.accepts(password) === true) return { user, endsMs: Infinity };
+    if (user === this.#users.default) this.#recallPassword(password);
+    if (user?.accepts(password) === true && !this.#isRevoked(name, (hashes) => hashes.includes(hashOf(password))))
+      return { user, endsMs: Infinity };
     const { processPassword } = this.#server.options;
     if (user === this.#users.default && user.state.isOn && processPassword && isSame(password, processPassword))
       return { user, endsMs: Infinity };
@@ -255,13 +294,21 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     };
   }
 
+  /** Puts a lost requirepass back in force if this is it. The note has only its slow hash. */
+  #recallPassword(password: string): void {
+    const lost = this.#server.options.config.lineKeeper?.lostPassword;
+    if (lost === undefined || this.#lostPassword !== NO_PASSWORD || slowHashHex(hashOf(password)) !== lost) return;
+    this.#lostPassword = hashOf(password);
+    this.configured();
+  }
+
   /** Logs in by token. Clients without a user name send `default` or the token's user. */
   #byToken(connection: SessionView, name: string, token: string): Login | Refusal {
     const verdict = this.#tokens.take(connection, token);
     if ('fault' in verdict) return { reason: verdict.fault };
     if (name !== DEFAULT_USER && name !== verdict.user) return { reason: 'it belongs to another user' };
     const user = this.#users.find(verdict.user);
-    return user?.state.isOn === true
+    return user?.state.isOn === true && !this.#isRevoked(user.name, () => true)
       ? { user, endsMs: verdict.expiresMs }
       : { reason: 'its user is disabled or does not exist', username: verdict.user };
   }
@@ -431,7 +478,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
             this.firstRules,
             this.#server.table,
           );
-          if (mistakes.length === 0) return { lines };
+          if (mistakes.length === 0) this.#defaultLine = defaultLineIn(lines) ?? this.#defaultLine;
+          if (mistakes.length === 0) return { lines: [...lines, ...this.#keptPasswords(lines)] };
           return {
             error: `ERR ${mistakes.join(' ')} WARNING: ACL errors detected, no change to the previously active ACL rules was performed`,
           };
@@ -440,9 +488,12 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         }
       },
       save: () => {
-        const text = this.#users.all.map((user) => `${user.line(this.#server.table)}\n`).join('');
+        const lines = this.#users.all.map((user) => `${user.line(this.#server.table)}\n`);
+        const write = (): void => config.files.replace(aclfile, Buffer.from(lines.join(''), 'latin1'));
         try {
-          config.files.replace(aclfile, Buffer.from(text, 'latin1'));
+          if (config.lineKeeper === undefined) write();
+          else config.lineKeeper.saveUsers(write);
+          this.#defaultLine = defaultLineIn(lines);
           return undefined;
         } catch (thrown) {
           logger.warn({ file: aclfile, error: errorText(thrown) }, 'the users could not be written to the aclfile');
@@ -450,6 +501,12 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         }
       },
     };
+  }
+
+  /** Returns the argument of ACL LOAD that keeps the default user's passwords, if these lines lack that user. */
+  #keptPasswords(lines: readonly string[]): string[] {
+    if (defaultLineIn(lines) !== undefined || !hasLineEdits(this.#server.engine.machine.version)) return [];
+    return [[KEEP_PASSWORDS, ...(this.#defaultLine?.match(/(?<= )#[0-9a-f]{64}/g) ?? [])].join(' ')];
   }
 
   /** Returns whether this node's files must give the cluster its first users. */
@@ -469,6 +526,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     if (config.users.length === 0 || this.#hasCompared || engine.loading || engine.leader === 0 || this.#isSeeding)
       return;
     if (this.#users.isSet) {
+      if (config.lineKeeper?.isLogging === true) return;
       this.#hasCompared = true;
       const inForce = new Set(this.#users.all.map(({ name, state }) => `user ${name} ${state.text()}`));
       if (config.users.some((line) => !inForce.has(line)))

@@ -1,6 +1,7 @@
 // CONFIG SET requirepass on a cluster, which is one server to its clients.
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
+import { hashOf } from '../../../src/commands/acl/user.ts';
 import { ErrorReply, type Reply, RespClient } from '../lib/resp.ts';
 import { StatefulSet } from '../lib/stateful-set.ts';
 import { until } from '../lib/until.ts';
@@ -9,7 +10,7 @@ import { until } from '../lib/until.ts';
 async function sendWith(set: StatefulSet, pod: number, password: string, command: string): Promise<Reply> {
   const client = await RespClient.connect(set.port(pod), '127.0.0.1');
   try {
-    const login = await client.send('AUTH', password);
+    const login = await client.send('AUTH', ...password.split(' '));
     const reply = login === 'OK' ? await client.send(...command.split(' ')) : login;
     return reply instanceof ErrorReply ? reply.code : reply;
   } finally {
@@ -55,6 +56,42 @@ test('a new password closes every node to the old one, and a snapshotter with th
   await answers(set, 1, 'new', 'SAVE', /^OK$/);
   expect(await sendWith(set, 2, 'old', 'PING')).toBe('WRONGPASS');
   await until('the warning', () => /requirepass .* no longer applies/.test(set.log(1)));
+});
+
+test('a witness and a member that was down refuse replaced logins, and their notes are encrypted', async () => {
+  const set = await StatefulSet.make(3);
+  const [keys, aclfile] = [`${set.dir}/keys`, `${set.dir}/users.acl`];
+  fs.writeFileSync(keys, `one ${'ab'.repeat(32)}\n`, { mode: 0o600 });
+  fs.writeFileSync(aclfile, 'user alice on >a1 ~* &* +@all\nuser bob on >b1 ~* &* +@all\n');
+  set.directives = (pod) => [
+    ...['--requirepass', 'old', '--aclfile', aclfile, '--admin-scope', 'node', '--snapshotter', 'no'],
+    ...['--object-store', `${set.dir}/bucket`, '--object-store-key-file', keys, '--disk-encryption', 'yes'],
+    ...(pod === 2 ? ['--member-data', 'no'] : []),
+  ];
+  fs.mkdirSync(`${set.dir}/bucket`);
+  set.start(0, 1, 2);
+  await set.voting(0, 1, 2);
+  await answers(set, 1, 'bob b1', 'SET k 1', /^OK$/);
+  await set.kill(1);
+  await changePassword(set);
+  await answers(set, 2, 'new', 'PING', /^PONG$/);
+  expect(await sendWith(set, 2, 'old', 'PING')).toBe('WRONGPASS');
+
+  fs.writeFileSync(aclfile, 'user alice on >a2 ~* &* +@all\n');
+  set.start(1);
+  await set.voting(1);
+  await answers(set, 1, 'alice a2', 'GET k', /^1$/);
+  for (const pod of set.all) {
+    await answers(set, pod, 'alice a2', 'PING', /^PONG$/);
+    for (const login of ['old', 'alice a1', 'bob b1']) await answers(set, pod, login, 'PING', /^WRONGPASS$/);
+  }
+
+  await set.kill(0, 1, 2);
+  set.start(2);
+  await set.send(2, 'PING');
+  expect([await sendWith(set, 2, 'old', 'PING'), await sendWith(set, 2, 'new', 'PING')]).toEqual(['WRONGPASS', 'PONG']);
+  for (const file of [`${set.volume(1)}/lines.json`, `${set.volume(2)}/logins.json`])
+    expect(fs.readFileSync(file, 'latin1')).not.toMatch(new RegExp(`alice|${hashOf('new')}`));
 });
 
 test('a single node without a cluster-secret saves and migrates after a restart', { tags: ['long'] }, async () => {

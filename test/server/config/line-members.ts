@@ -7,6 +7,7 @@ import { makeBootstrapEntry } from '../../../src/engine/machine/bootstrap.ts';
 import { RecordKind } from '../../../src/engine/machine/record-codec.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { ChangedLines } from '../../../src/server/config/changed-lines.ts';
+import { LoginKeeper } from '../../../src/server/sessions/login-keeper.ts';
 import { SERVICES } from '../../lib/features.ts';
 import { BOOT, ManualNode } from '../manual-node.ts';
 import { MemoryFiles } from '../memory-files.ts';
@@ -31,7 +32,9 @@ export class Members {
   #passedMs = 0;
   #counter = BOOT;
 
-  constructor(lines: string, version = MACHINE_VERSION) {
+  constructor(lines: string, version = MACHINE_VERSION, otherFiles: Readonly<Record<string, string>> = {}) {
+    for (const files of this.files)
+      for (const [path, text] of Object.entries(otherFiles)) files.contents.set(path, text);
     this.version = version;
     this.edit(1, lines);
     const { config } = this.#make(1).server.options;
@@ -74,6 +77,7 @@ export class Members {
         ...SERVICES,
         () => ({ lacksSharedItems: () => this.lacksSharedItems }),
         (server) => new ChangedLines(server, this.isRestored),
+        (server) => new LoginKeeper(server),
       ],
     };
     const node = new ManualNode(...flags);
@@ -91,6 +95,18 @@ export class Members {
     node.state('follower', 0, 1);
     for (const entry of this.#log) node.commitOther(entry.slice());
     this.#running.set(id, node);
+  }
+
+  stop(id: number): void {
+    this.#running.delete(id);
+  }
+
+  /** Replaces a member's process by one that has replayed only the first entries of the log. */
+  startLoading(id: number, entries: number): ManualNode {
+    const all = this.#log.splice(entries);
+    this.start(id);
+    this.#log.push(...all);
+    return this.#running.get(id)!;
   }
 
   lead(id: number): void {

@@ -13,6 +13,7 @@ import { DEFAULT_USER } from '../../../commands/acl/user.ts';
 import type { CommandContext } from '../../../commands/context.ts';
 import { SEED_MS, type Stamp } from '../../../commands/stamps.ts';
 import type { Machine } from '../../../engine/machine/machine.ts';
+import { userOfLine } from '../../../engine/machine/line-edits.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
@@ -79,7 +80,10 @@ const stampsFrame = (scope: 'ALL' | 'SOME', stamps: readonly Stamp[]): Uint8Arra
 
 /** Returns the commands for the items that got these stamps, whichever command has changed them. */
 function itemFrames(machine: Machine, stamps: readonly Stamp[]): Uint8Array[] {
-  const users = stamps.flatMap(({ kind, name }) => (kind === 'user' ? name : []));
+  const names = stamps.map(({ kind, name }) =>
+    kind === 'user' ? name : kind === 'line' ? userOfLine(name) : undefined,
+  );
+  const users = [...new Set(names)].filter((name) => name !== undefined);
   return [
     ...(users.length > 0 ? [usersFrame(machine, users)] : []),
     ...(stamps.some(({ kind }) => kind === 'setting') ? [settingsFrame(machine)] : []),

@@ -1,0 +1,293 @@
+// Edits of the aclfile, of `user` lines and of requirepass take effect at a restart, and undo no later change.
+import { describe, expect, test } from 'vitest';
+import { hashOf } from '../../../src/commands/acl/user.ts';
+import { CONNECT_MS_MAX } from '../../../src/server/sessions/last-logins.ts';
+import type { ManualNode } from '../manual-node.ts';
+import { Members, NOTE } from './line-members.ts';
+
+const ACL = '/users.acl';
+const ALL = [1, 2, 3];
+const line = (name: string, password: string): string => `user ${name} on >${password} ~* &* +@all\n`;
+const [ADMIN, ALICE, BOB] = [line('default', 'root'), line('alice', 'a1'), line('bob', 'b1')];
+const NEW_ALICE = line('alice', 'a2');
+const LOGINS = ['alice a1', 'alice a2', 'alice a3', 'bob b1', 'carol c1', 'default root', 'default new'];
+
+/** Returns the logins that the log's users accept. */
+function valid(members: Members): string[] {
+  const { users } = members.node(3).machine;
+  return LOGINS.filter((login) => users.find(login.split(' ')[0]!)?.accepts(login.split(' ')[1]!));
+}
+
+/** Returns the code of the last reply that a new client gets from a node without a leader. */
+function replyOf(node: ManualNode, ...commands: string[]): string {
+  const client = node.connect();
+  client.send(...commands);
+  node.clock.pass(CONNECT_MS_MAX + 100);
+  return client.take().trimEnd().split('\r\n').at(-1)!.split(' ')[0]!;
+}
+
+function write(members: Members, text: string, ids = ALL): void {
+  for (const id of ids) members.filesOf(id).contents.set(ACL, text);
+}
+
+function withFile(text = ADMIN + ALICE + BOB, lines = ''): Members {
+  return new Members(`aclfile ${ACL}\n${lines}`, undefined, { [ACL]: text });
+}
+
+function restartAll(members: Members, lines?: string): void {
+  for (const id of ALL) members.restart(id, lines);
+}
+
+function load(members: Members, id: number): void {
+  const loaded = members.node(id).server.accounts.file!.load();
+  members.run('ACL', 'LOAD', ...('lines' in loaded ? loaded.lines : expect.unreachable(loaded.error)));
+  for (const each of ALL) members.commit(each);
+}
+
+describe('an edit', () => {
+  const EDITED = ADMIN + NEW_ALICE + line('carol', 'c1');
+
+  test('of the aclfile adds, changes and removes users at the first restart, and only once', () => {
+    const members = withFile();
+    members.run('ACL', 'SETUSER', 'dave', 'on');
+    write(members, EDITED);
+    members.restart(1);
+    expect(valid(members)).toEqual(['alice a2', 'carol c1', 'default root']);
+    expect(members.node(3).machine.users.find('dave')).toBeDefined();
+    restartAll(members);
+    expect([members.counted, members.alerts]).toEqual([3, []]);
+  });
+
+  test('of user lines does the same', () => {
+    const members = new Members(ADMIN + ALICE + BOB);
+    members.restart(2, EDITED);
+    restartAll(members);
+    expect(valid(members)).toEqual(['alice a2', 'carol c1', 'default root']);
+  });
+
+  test.each(['file', 'flag'])('of requirepass in a %s changes the password on all nodes, and no right', (place) => {
+    const members = new Members('requirepass root');
+    members.run('ACL', 'SETUSER', 'default', `#${hashOf('root')}`, '-flushall');
+    if (place === 'file') members.restart(1, 'requirepass new');
+    else members.restart(1, undefined, '--requirepass', 'new');
+    members.restart(2);
+    expect(valid(members)).toEqual(['default new']);
+    expect(members.node(3).machine.users.default.isFree).toBe(false);
+  });
+
+  test('of requirepass can be taken back by another, on any member', () => {
+    const members = new Members('requirepass root');
+    restartAll(members, 'requirepass new');
+    members.restart(2, 'requirepass root');
+    expect([valid(members), members.alerts]).toEqual([['default root'], []]);
+  });
+
+  test('replaces the commands that came before it', () => {
+    const members = withFile();
+    members.run('ACL', 'SETUSER', 'alice', '>a3');
+    members.run('ACL', 'SETUSER', 'bob', '-get');
+    write(members, ADMIN + NEW_ALICE);
+    members.restart(1);
+    expect([valid(members), members.alerts]).toEqual([['alice a2', 'default root'], []]);
+  });
+
+  test('closes the old logins of a starting node before it is in the log', () => {
+    const members = withFile();
+    write(members, ADMIN + NEW_ALICE);
+    members.start(1);
+    const replies = ['alice a1', 'bob b1', 'default root'].map((login) => replyOf(members.node(1), `AUTH ${login}`));
+    expect(replies).toEqual([expect.stringMatching(/^-/), expect.stringMatching(/^-/), '+OK']);
+  });
+
+  test('survives a crash before its reply, and then counts once', () => {
+    const members = withFile();
+    write(members, ADMIN + NEW_ALICE + BOB, [1]);
+    members.start(1);
+    members.lead(1);
+    members.commit(1, true);
+    expect(valid(members)).toContain('alice a2');
+    members.run('ACL', 'DELUSER', 'alice');
+    members.restart(1);
+    expect(valid(members)).toEqual(['bob b1', 'default root']);
+  });
+});
+
+describe('a later change', () => {
+  test('survives restarts with unchanged lines', () => {
+    const members = withFile(ALICE + BOB, 'requirepass root');
+    members.run('ACL', 'DELUSER', 'bob');
+    members.set('requirepass', 'new');
+    restartAll(members);
+    expect([valid(members), members.alerts]).toEqual([['alice a1', 'default new'], []]);
+  });
+
+  test('survives an edit that was in the file before it, and the node alerts until they agree', () => {
+    const members = withFile();
+    write(members, ADMIN + NEW_ALICE, [1]);
+    members.run('ACL', 'DELUSER', 'alice');
+    members.run('ACL', 'SETUSER', 'bob', '-get');
+    members.restart(1);
+    expect(members.alerts).toEqual([expect.stringMatching(/of n1 has no effect.*: user alice, user bob$/)]);
+    // The other members get the same edit after the commands.
+    write(members, ADMIN + NEW_ALICE);
+    members.restart(2);
+    expect(valid(members)).toEqual(['bob b1', 'default root']);
+    for (const id of [1, 2]) expect(members.node(id).server.accounts.file!.save()).toBeUndefined();
+    expect(members.alerts).toEqual([]);
+  });
+
+  test('survives an edit of requirepass that was in the file before it', () => {
+    const members = new Members('requirepass first');
+    members.edit(1, 'requirepass root');
+    members.set('requirepass', 'new');
+    members.restart(1);
+    expect([valid(members), members.alerts]).toEqual([['default new'], [expect.stringMatching(/user default$/)]]);
+  });
+
+  test.each(['a restart', 'ACL LOAD'])('survives an edit that %s has applied, and another member gets late', (way) => {
+    const members = withFile();
+    write(members, ADMIN + NEW_ALICE, [1]);
+    if (way === 'ACL LOAD') load(members, 1);
+    else members.restart(1);
+    members.run('ACL', 'DELUSER', 'alice');
+    members.run('ACL', 'SETUSER', 'bob', 'on', '>b1');
+    write(members, ADMIN + NEW_ALICE);
+    restartAll(members);
+    expect(valid(members)).toEqual(['bob b1', 'default root']);
+    expect(members.alerts.join()).not.toContain('n1');
+  });
+
+  test('is left alone by a member that has missed it, and one that knows the order decides', () => {
+    const members = withFile();
+    members.stop(1);
+    members.run('ACL', 'SETUSER', 'alice', '>a3');
+    write(members, ADMIN + BOB);
+    members.restart(1);
+    expect([valid(members).includes('alice a3'), members.alerts.length]).toEqual([true, 1]);
+    members.restart(2);
+    expect([valid(members), members.alerts]).toEqual([['bob b1', 'default root'], []]);
+  });
+
+  test('survives the lines of a replaced member', () => {
+    const members = withFile();
+    members.run('ACL', 'DELUSER', 'bob');
+    members.stop(1);
+    members.filesOf(1).contents.delete(NOTE);
+    members.restart(1);
+    expect(valid(members)).not.toContain('bob b1');
+  });
+
+  test('survives what ACL SAVE and CONFIG REWRITE have written, without an alert', () => {
+    const members = withFile(ALICE, 'requirepass first');
+    members.set('requirepass', 'root');
+    expect(members.rewrite(3)).toBeUndefined();
+    members.run('ACL', 'SETUSER', 'bob', 'on', '>b1');
+    expect(members.node(1).server.accounts.file!.save()).toBeUndefined();
+    members.run('ACL', 'DELUSER', 'bob');
+    members.set('requirepass', 'new');
+    restartAll(members);
+    expect([valid(members), members.alerts]).toEqual([['alice a1', 'default new'], []]);
+  });
+});
+
+test('a user that ACL SAVE has written is removed with its line', () => {
+  const members = withFile();
+  members.run('ACL', 'SETUSER', 'carol', 'on', '>c1');
+  members.node(1).server.accounts.file!.save();
+  write(
+    members,
+    members
+      .filesOf(1)
+      .textOf(ACL)
+      .replace(/user carol.*\n/, ''),
+    [1],
+  );
+  members.restart(1);
+  expect([valid(members), members.counted]).toEqual([['alice a1', 'bob b1', 'default root'], 1]);
+});
+
+test('ACL LOAD of a file without default revives no replaced requirepass, and keeps none that the file gave', () => {
+  const members = withFile(ALICE, 'requirepass root');
+  members.set('requirepass', 'new');
+  load(members, 1);
+  expect(ALL.map((id) => members.node(id).machine.users.default.accepts('root'))).toEqual([false, false, false]);
+  expect(valid(members)).toEqual(['alice a1', 'default new']);
+
+  const other = withFile(ADMIN + ALICE, 'requirepass new');
+  write(other, ALICE);
+  load(other, 1);
+  expect(valid(other)).toEqual(['alice a1', 'default new']);
+});
+
+describe('an absence', () => {
+  test.each<[string, (members: Members) => void]>([
+    ['an empty aclfile', (members) => write(members, '')],
+    ['a missing aclfile', (members) => members.filesOf(1).contents.delete(ACL)],
+    ['a missing directive', (members) => members.edit(1, '')],
+  ])('such as %s removes nobody and alerts, and the return of the lines is no edit', (_, lose) => {
+    const members = withFile();
+    lose(members);
+    members.restart(1);
+    members.restart(1);
+    expect(valid(members)).toEqual(['alice a1', 'bob b1', 'default root']);
+    expect(members.alerts).toEqual([expect.stringMatching(/n1 has lost logins.*user default, user alice, user bob/)]);
+    members.run('ACL', 'DELUSER', 'bob');
+    members.run('ACL', 'SETUSER', 'alice');
+    expect(members.alerts[0]).toMatch(/in force: user default($|\.)/);
+    write(members, ADMIN + ALICE + BOB);
+    members.restart(1, `aclfile ${ACL}`);
+    expect([valid(members), members.alerts]).toEqual([['alice a1', 'default root'], []]);
+  });
+
+  test('of the aclfile stops a node that has never had users', () => {
+    expect(() => new Members(`aclfile ${ACL}`)).toThrow(/aclfile.*ENOENT/);
+  });
+
+  test('of the line of default does not open that user', () => {
+    const members = withFile(`user default off\n${ALICE}${BOB}`);
+    write(members, ALICE);
+    members.restart(1);
+    expect([valid(members), members.alerts]).toEqual([['alice a1'], [expect.stringMatching(/: user default$/)]]);
+  });
+
+  test('of requirepass keeps that password on its node, until a command drops it', () => {
+    const members = new Members('requirepass root');
+    members.restart(1, 'requirepass ""');
+    expect(members.alerts).toEqual([expect.stringMatching(/n1 has lost logins.*user default$/)]);
+    members.start(1);
+    const replies = ['PING', 'AUTH wrong', 'AUTH root', 'AUTH wrong'].map((one) => replyOf(members.node(1), one));
+    expect(replies).toEqual(['-NOAUTH', '-WRONGPASS', '+OK', '-WRONGPASS']);
+    members.lead(1);
+    members.set('requirepass', '');
+    expect([members.alerts, members.node(1).server.accounts.isOpen]).toEqual([[], true]);
+  });
+});
+
+test('the note has neither a password nor its SHA-256', () => {
+  const members = withFile(line('alice', 'first-secret'), 'requirepass second-secret');
+  const note = members.filesOf(1).textOf(NOTE);
+  expect(Object.keys((JSON.parse(note) as { lines: object }).lines)).toEqual(['user alice', 'user default']);
+  for (const secret of ['first-secret', 'second-secret'])
+    for (const text of [secret, hashOf(secret).slice(0, 8)]) expect(note).not.toContain(text);
+});
+
+describe('a node that replays its log', () => {
+  test('refuses a replaced requirepass and a deleted user, and takes the other logins', () => {
+    const members = new Members(`requirepass root\n${ALICE}${BOB}`);
+    const entries = members.entries;
+    members.set('requirepass', 'new');
+    members.run('ACL', 'DELUSER', 'bob');
+    const node = members.startLoading(1, entries);
+    expect(['default root', 'bob b1', 'alice a1'].map((login) => replyOf(node, `AUTH ${login}`) === '+OK')).toEqual([
+      false,
+      false,
+      true,
+    ]);
+  });
+
+  test('is not open if the cluster has a password', () => {
+    const members = new Members('');
+    members.set('requirepass', 'new');
+    expect(replyOf(members.startLoading(1, 0), 'CONFIG SET timeout 5')).toMatch(/^-(LOADING|CLUSTERDOWN)/);
+  });
+});
