@@ -78,7 +78,11 @@ test('a directory of its own keeps the data, on other ports too', async () => {
   expect(decodeURIComponent(new URL(first.url).password)).toBe(password);
   await first.close();
   const second = await start({ directory });
-  expect(await ask(second, 'GET', 'kept')).toBe('yes');
+  await expect(ask(second, 'GET', 'kept'), 'a missing password opens nothing').rejects.toThrow(/NOAUTH/);
+  const again = await RespClient.connect(second.port);
+  await again.ask('AUTH', Buffer.from(password, 'utf8').toString('latin1'));
+  expect(await again.ask('GET', 'kept')).toBe('yes');
+  again.close();
   await expect(startCluster({ directory, nodes: 3 })).rejects.toThrow(/holds a cluster of 1 node, not 3/);
 });
 

@@ -7,6 +7,7 @@ import { itemText } from '../../../src/features/shards/machine/common-items.ts';
 import { ownershipOf } from '../../../src/features/shards/machine/part.ts';
 import { CommonItems } from '../../../src/features/shards/server/common-items.ts';
 import type { ShardAnswer } from '../../../src/features/shards/server/other-shards.ts';
+import { logUserLines } from '../../server/config/user-edits.ts';
 import { ManualNode } from '../../server/manual-node.ts';
 import { NO_NETWORK, reloaded, replies } from '../slots/manual-shards.ts';
 
@@ -374,4 +375,18 @@ describe('reliable-pops', () => {
     sharing.settle();
     expect([a, b].map(patternsOf)).toEqual(['', '']);
   });
+});
+
+test('CONFIG SET requirepass and the changed lines of users reach all shards', () => {
+  const [sharing, a] = Sharing.running();
+  const b = sharing.start('b', RUNNING);
+  run(a, 'ACL SETUSER bob on nopass');
+  sharing.settle();
+  run(a, 'CONFIG SET requirepass new');
+  logUserLines(b, { alice: 'on nopass', bob: undefined });
+  sharing.settle();
+  for (const { machine } of [a, b]) {
+    expect(['secret', 'new'].map((password) => machine.users.default.accepts(password))).toEqual([false, true]);
+    expect(machine.users.setNames).toEqual(['alice', 'default']);
+  }
 });

@@ -1,5 +1,7 @@
-// A standby takes the password that CONFIG SET requirepass gives the default user on its primary.
+// A standby takes the password that CONFIG SET requirepass gives the default user on its primary, and the users that
+// the primary's changed lines give.
 import { expect, test } from 'vitest';
+import { logUserLines } from '../../server/config/user-edits.ts';
 import { Regions } from './regions.ts';
 
 test.each(['', ' maxmemory-samples 9'])('a standby inherits admin-scope, and gets a password with %j', async (more) => {
@@ -24,4 +26,15 @@ test.each(['', ' maxmemory-samples 9'])('a standby inherits admin-scope, and get
     true,
     more === '' ? 5 : 9,
   ]);
+});
+
+test("a standby follows the changed lines of its primary's users, and not its own", async () => {
+  const regions = new Regions();
+  const [a, b] = [regions.add('a'), regions.add('b')];
+  a.ask('ACL SETUSER bob on >x');
+  await regions.becomeStandby(b, a);
+  logUserLines(b.node, { eve: 'on nopass' });
+  logUserLines(a.node, { alice: 'on nopass', bob: undefined });
+  await regions.until('the users', () => b.node.machine.users.find('alice') !== undefined);
+  expect(b.node.machine.users.setNames).toEqual(['alice']);
 });
