@@ -42,7 +42,7 @@ export function init(file: string | undefined, directives: readonly string[], re
 async function secretAt(member: RespAddress): Promise<string> {
   if (!LOOPBACK.test(member.host)) return '';
   using client = await RespClient.connect(member);
-  const reply = await client.send(['CONFIG', 'GET', 'cluster-secret']);
+  const reply = await client.sendNow(['CONFIG', 'GET', 'cluster-secret']);
   const secret = errorOf(reply) === undefined ? fieldsOf(reply).get('cluster-secret') : undefined;
   return secret === undefined ? '' : textOf(secret);
 }
