@@ -1,9 +1,11 @@
 // Runs `holdfast init`: makes a node's data directory, once in its life. `serve` never makes one, so no node
 // starts a new cluster by mistake because its disk was not mounted.
 import path from 'node:path';
+import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { LOOPBACK } from '../base/endpoint.ts';
 import { OperationalError } from '../base/errors.ts';
-import { errorOf, parseAddress, type RespAddress, RespClient, textOf } from '../client/resp-client.ts';
+import { openLink } from '../client/link.ts';
+import { errorOf, parseAddress, type RespAddress, type RespClient, textOf } from '../client/resp-client.ts';
 import { initDataDir } from '../log/disk/data-dir.ts';
 import { hasNode } from '../log/disk/empty-dir.ts';
 import type { DataDirIdentity } from '../log/disk/identity-file.ts';
@@ -39,9 +41,9 @@ export function init(file: string | undefined, directives: readonly string[], re
 }
 
 /** Returns the secret of a member on this machine; '' if it has none, or does not show it to this user. */
-async function secretAt(member: RespAddress): Promise<string> {
+async function secretAt(member: RespAddress, connect: () => Promise<RespClient>): Promise<string> {
   if (!LOOPBACK.test(member.host)) return '';
-  using client = await RespClient.connect(member);
+  using client = await connect();
   const reply = await client.sendNow(['CONFIG', 'GET', 'cluster-secret']);
   const secret = errorOf(reply) === undefined ? fieldsOf(reply).get('cluster-secret') : undefined;
   return secret === undefined ? '' : textOf(secret);
@@ -61,7 +63,9 @@ export async function join(
   const loaded = checkedConfig(file, directives);
   const { values } = loaded;
   const asked = { ...parseAddress(through, ''), ...nodeLogin(values), tls: tlsOf(values) };
-  const { clusterId, members } = await askCluster(asked);
+  const connect = async (): Promise<RespClient> =>
+    (await openLink(asked, { secrets: clusterSecretsOf(values), mayBeOlder: true })).client;
+  const { clusterId, members } = await askCluster(connect());
   const name = values['node-id'];
   const self = members.find((member) => member.name === name);
   if (self === undefined) {
@@ -92,7 +96,7 @@ export async function join(
         'to rejoin the cluster',
     );
   }
-  const secret = isSecretGiven(loaded) ? '' : await secretAt(asked);
+  const secret = isSecretGiven(loaded) ? '' : await secretAt(asked, connect);
   const identity = joinWith(
     path.resolve(values.dir),
     clusterId,

@@ -56,9 +56,9 @@ export async function membersAt(client: RespClient): Promise<KnownMember[]> {
 }
 
 export async function askCluster(
-  address: RespAddress,
+  connecting: Promise<RespClient>,
 ): Promise<{ readonly clusterId: string; readonly members: readonly KnownMember[] }> {
-  using client = await RespClient.connect(address);
+  using client = await connecting;
   const cluster = fieldsOf(await client.ask('HOLDFAST', 'STATUS')).get('cluster');
   return { clusterId: cluster === undefined ? '' : textOf(cluster), members: await membersAt(client) };
 }

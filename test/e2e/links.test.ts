@@ -1,11 +1,14 @@
-// Encryption of the links to a client port without TLS, seen through a relay: a standby's, a shard's, a snapshotter's.
+// Encryption of the links to a client port without TLS, seen through a relay.
 import { once } from 'node:events';
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { linkProof } from '../../src/base/link-keys.ts';
+import { join } from '../../src/cli/init.ts';
 import { openLink } from '../../src/client/link.ts';
 import { parseAddress } from '../../src/client/resp-client.ts';
+import { RespPublisher } from '../../src/client/resp-publisher.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
+import { silentLogger } from '../snapshots/log-model.ts';
 import { type Cluster, startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
 import { previousRelease } from './lib/older-build.ts';
@@ -113,6 +116,20 @@ test('shards that can both encrypt refuse a link in clear', async () => {
   await shards.whole();
   expect(tap.seen).toContain('+OK\r\n');
   expect(tap.seen).not.toContain('SHARDASK');
+});
+
+test("neither a snapshotter nor init --join shows its login, with the cluster's secret or another", async () => {
+  const node = (await single('--cluster-secret', 's', '--requirepass', PASSWORD)).node(0);
+  const tap = await tapBefore(node.port);
+  for (const secret of ['s', 'another']) {
+    const publisher = new RespPublisher([parseAddress(tap.address, PASSWORD)], silentLogger, 'n1', [secret]);
+    onTestFinished(() => publisher.close());
+    const snapshot = { index: 1, term: 1, manifestKey: MARKER, manifestSha256: 'wrong', digest: 'wrong' };
+    await expect(publisher.publish(snapshot)).rejects.toThrow('HOLDFAST PUBLISH was answered with: ERR');
+    const directives = ['--node-id', 'n9', '--cluster-secret', secret, '--requirepass', PASSWORD];
+    await expect(join(undefined, directives, tap.address, false)).rejects.toThrow('has no member n9');
+  }
+  expect(leaksOf(tap)).toEqual([]);
 });
 
 test.each([0, 2])('with %i I/O threads, no byte in clear becomes part of an encrypted link', async (threads) => {

@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '../../base/errors.ts';
 import { removeWhole } from '../../platform/remove-whole.ts';
 import { joinWith } from '../init.ts';
+import { RespClient } from '../../client/resp-client.ts';
 import { askCluster, type KnownMember } from '../members-command.ts';
 import type { ChaosNodes } from './nodes.ts';
 
@@ -35,7 +36,7 @@ async function known(
 ): Promise<{ readonly clusterId: string; readonly members: readonly KnownMember[] }> {
   const leader = await nodes.leader();
   if (leader === undefined) throw new Error('there is no leader');
-  return askCluster({ ...nodes.members[leader]!, password: '' });
+  return askCluster(RespClient.connect({ ...nodes.members[leader]!, password: '' }));
 }
 
 /** Repeats the request until the change is done: an answer may be lost, or another change under way. */
