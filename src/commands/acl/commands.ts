@@ -147,7 +147,10 @@ function userLine(text: string): UserLine {
  * requirepass would apply again, although it may have been replaced.
  */
 function keptDefault(users: Users, dropped: readonly string[]): UserLine[] {
-  const { isOn, passwords } = users.default.state;
+  const { isOn, needsNoPassword, passwords } = users.default.state;
+  // A restore leaves the user so if its password was replaced after the moment.
+  if (isOn && !needsNoPassword && passwords.length === 0)
+    return [{ name: DEFAULT_USER, rules: [...EVERYTHING, 'resetpass'] }];
   const kept = users.isDefaultSet ? passwords.map((hash) => `#${hash}`).filter((rule) => !dropped.includes(rule)) : [];
   return kept.length === 0 ? [] : [{ name: DEFAULT_USER, rules: [...EVERYTHING, ...kept, isOn ? 'on' : 'off'] }];
 }

@@ -212,6 +212,9 @@ test('ACL LOAD of a file without default revives no replaced requirepass, and ke
   load(members, 1);
   expect(ALL.map((id) => members.node(id).machine.users.default.accepts('root'))).toEqual([false, false, false]);
   expect(valid(members)).toEqual(['alice a1', 'default new']);
+  members.run('ACL', 'SETUSER', 'default', 'resetpass');
+  load(members, 1);
+  expect(valid(members)).toEqual(['alice a1']);
 
   const other = withFile(ADMIN + ALICE, 'requirepass new');
   write(other, ALICE);
