@@ -47,7 +47,7 @@ function load(members: Members, id: number): void {
 describe('an edit', () => {
   const EDITED = ADMIN + NEW_ALICE + line('carol', 'c1');
 
-  test('of the aclfile adds, changes and removes users at the first restart, and only once', () => {
+  test('a changed aclfile adds, changes and removes users at the first restart, and only once', () => {
     const members = withFile();
     members.run('ACL', 'SETUSER', 'dave', 'on');
     write(members, EDITED);
@@ -58,14 +58,14 @@ describe('an edit', () => {
     expect([members.counted, members.alerts]).toEqual([3, []]);
   });
 
-  test('of user lines does the same', () => {
+  test('changed user lines do the same', () => {
     const members = new Members(ADMIN + ALICE + BOB);
     members.restart(2, EDITED);
     restartAll(members);
     expect(valid(members)).toEqual(['alice a2', 'carol c1', 'default root']);
   });
 
-  test.each(['file', 'flag'])('of requirepass in a %s changes the password on all nodes, and no right', (place) => {
+  test.each(['file', 'flag'])('a new requirepass in a %s changes the password on all nodes, and no right', (place) => {
     const members = new Members('requirepass root');
     members.run('ACL', 'SETUSER', 'default', `#${hashOf('root')}`, '-flushall');
     if (place === 'file') members.restart(1, 'requirepass new');
@@ -75,7 +75,7 @@ describe('an edit', () => {
     expect(members.node(3).machine.users.default.isFree).toBe(false);
   });
 
-  test('of requirepass can be taken back by another, on any member', () => {
+  test('a new requirepass can be taken back on any member', () => {
     const members = new Members('requirepass root');
     restartAll(members, 'requirepass new');
     members.restart(2, 'requirepass root');
@@ -242,18 +242,18 @@ describe('an absence', () => {
     expect([valid(members), members.alerts]).toEqual([['alice a1', 'default root'], []]);
   });
 
-  test('of the aclfile stops a node that has never had users', () => {
+  test('a missing aclfile stops a node that has never had users', () => {
     expect(() => new Members(`aclfile ${ACL}`)).toThrow(/aclfile.*ENOENT/);
   });
 
-  test('of the line of default does not open that user', () => {
+  test('a missing line of default does not open that user', () => {
     const members = withFile(`user default off\n${ALICE}${BOB}`);
     write(members, ALICE);
     members.restart(1);
     expect([valid(members), members.alerts]).toEqual([['alice a1'], [expect.stringMatching(/: user default$/)]]);
   });
 
-  test('of requirepass keeps that password on its node, until a command drops it', () => {
+  test('an empty requirepass keeps the former password on its node, until a command drops it', () => {
     const members = new Members('requirepass root');
     members.restart(1, 'requirepass ""');
     expect(members.alerts).toEqual([expect.stringMatching(/n1 has lost logins.*user default$/)]);
@@ -286,6 +286,27 @@ describe('a node that replays its log', () => {
       false,
       true,
     ]);
+  });
+
+  test('asks a member before a login, and so refuses a password that was replaced while it was down', () => {
+    const members = new Members('requirepass root');
+    members.stop(1);
+    members.set('requirepass', 'new');
+    members.start(2);
+    const node = members.startLoading(1, 0);
+    const client = node.connect();
+    client.send('AUTH root');
+    expect(client.take()).toBe('');
+    node.server.peersMet([{ id: 2, name: 'n2', machineVersion: members.version }]);
+    const deliver = (from: number, to: number): void => {
+      for (const message of members.node(from).outbox.splice(0))
+        if (message.type === 'to-engine') members.node(to).server.fromEngine(from, message.payload);
+    };
+    members.pass(100);
+    deliver(1, 2);
+    deliver(2, 1);
+    members.pass(100);
+    expect(client.take()).toMatch(/^-(LOADING|CLUSTERDOWN)/);
   });
 
   test('is not open if the cluster has a password', () => {
