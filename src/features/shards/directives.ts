@@ -1,4 +1,5 @@
 // Directives that make a cluster one of several shards.
+import { NO_SECRET } from '../../base/cluster-secrets.ts';
 import { type Endpoint, endpointText } from '../../base/endpoint.ts';
 import { parseSlotRanges, slotRangesText, type SlotRange } from '../../base/slot-ranges.ts';
 import { declare, type DirectiveRules, text, type ValuesOf } from '../../server/config/config-kinds.ts';
@@ -90,6 +91,12 @@ export const shardRules: DirectiveRules<CoreValues & ValuesOf<typeof shardDirect
     if (!values['cluster-enabled']) yield { directive: 'cluster-enabled', problem: 'a shard needs cluster mode' };
     if (values['cluster-secret'] === '')
       yield { directive: 'shard', problem: 'shards log in to each other by the cluster-secret: set the same on all' };
+    // Shards log in by the secret, on the client port and with all rights.
+    if (values['cluster-secret-previous'] === NO_SECRET)
+      yield {
+        directive: 'cluster-secret-previous',
+        problem: `${NO_SECRET} lets in peers without a secret, which a shard must not: remove it`,
+      };
     if (values.port === 0 && values['tls-port'] === 0)
       yield { directive: 'shard', problem: 'other shards need a client port to connect to: set port or tls-port' };
     else if (values['tls-cluster'] === 'yes' && values['tls-port'] === 0)

@@ -118,10 +118,9 @@ function* peerMistakes(values: Readonly<ConfigValues>): Iterable<ConfigMistake> 
   if (open !== undefined && values['cluster-secret'] === '') {
     yield { directive: 'peer-bind', problem: `${open} lets other machines connect, which needs a cluster-secret` };
   }
-  // Shards log in by the secret, on the client port and with all rights.
-  if (values['cluster-secret-previous'] === NO_SECRET && (open !== undefined || values.shard !== ''))
+  if (values['cluster-secret-previous'] === NO_SECRET && open !== undefined)
     yield {
       directive: 'cluster-secret-previous',
-      problem: `${NO_SECRET} lets in peers without a secret, so it needs a peer-bind on loopback, and no shard`,
+      problem: `${NO_SECRET} lets in peers without a secret, so it needs a peer-bind on loopback`,
     };
 }
