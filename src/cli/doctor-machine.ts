@@ -259,7 +259,7 @@ function holderOf(dir: string): number | undefined {
 export const HUNG_SECONDS = 10;
 const SYNC_ONCE = `
   const name = path.join(process.argv[1], '.doctor-' + process.pid);
-  const fd = fs.openSync(name, 'wx', ${creationMode('file')});
+  const fd = fs.openSync(name, 'wx', ${creationMode()});
   fs.unlinkSync(name);
   fs.writeSync(fd, 'x');
   fs.fsyncSync(fd);`;

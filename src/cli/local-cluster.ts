@@ -31,7 +31,7 @@ export function recordLocalCluster(dir: string, pid: number, nodes: LocalRecord[
   const file = path.join(dir, RECORD_FILE);
   const record: LocalRecord = { pid, nodes: nodes.map(({ name, args }) => ({ name, args })) };
   // The arguments may include passwords. Syncing keeps a crash of the machine from leaving an empty file.
-  writeFile(`${file}.tmp`, `${JSON.stringify(record)}\n`, { access: 'owner', flush: true });
+  writeFile(`${file}.tmp`, `${JSON.stringify(record)}\n`, { flush: true });
   fs.renameSync(`${file}.tmp`, file);
   return () => fs.rmSync(file, { force: true });
 }

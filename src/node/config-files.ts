@@ -8,7 +8,7 @@ import type { ConfigFiles, LoadedConfig } from '../server/config/config-file.ts'
 /** For clusters that a command or a program makes for itself: variables meant for one node must not reach them. */
 export const filesWithoutEnvironment: ConfigFiles = {
   read: (file) => fs.readFileSync(file),
-  replace: (file, bytes) => replaceSynced(file, `${file}.${process.pid}.tmp`, bytes, 'owner'),
+  replace: (file, bytes) => replaceSynced(file, `${file}.${process.pid}.tmp`, bytes),
   names: (directory) =>
     fs.statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true ? fs.readdirSync(directory) : [],
   diskBytes: (directory) => {

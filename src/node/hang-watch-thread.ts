@@ -22,7 +22,7 @@ const STDOUT = 1;
 
 const data = workerData as HangWatchData;
 const parent = must(parentPort, 'this thread must run as a worker');
-const logFd = data.logger.logfile === '' ? STDOUT : createFile(data.logger.logfile, 'a');
+const logFd = data.logger.logfile === '' ? STDOUT : createFile(data.logger.logfile, 'a', 'group');
 let briefing: Briefing | undefined;
 
 function ask(permit: () => void): void {

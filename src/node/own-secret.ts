@@ -45,7 +45,7 @@ export function readOwnSecret(files: ConfigFiles, { dir }: Readonly<ConfigValues
 
 export function writeOwnSecret(dir: string, secret: string): void {
   const comment = '# The node in this directory uses this secret while its configuration has none.';
-  replaceSynced(fileIn(dir), `${fileIn(dir)}.tmp`, `${comment}\ncluster-secret ${quoteArg(secret)}\n`, 'owner');
+  replaceSynced(fileIn(dir), `${fileIn(dir)}.tmp`, `${comment}\ncluster-secret ${quoteArg(secret)}\n`);
 }
 
 const withSecret = (loaded: LoadedConfig, secret: string): LoadedConfig => ({

@@ -30,7 +30,7 @@ export function requestRescue(dir: string): RescueRequest {
   const path = requestIn(dir);
   const password = randomBytes(24).toString('base64url');
   const temporary = `${path}.tmp`;
-  replaceSynced(path, temporary, `${createHash('sha256').update(password).digest('hex')}\n`, 'owner');
+  replaceSynced(path, temporary, `${createHash('sha256').update(password).digest('hex')}\n`);
   // The node must be able to read and remove the file even if root has made it. The directory does not tell the node's
   // user, since a volume may belong to root.
   const { uid, gid } = fs.statSync(identityPath(dir));

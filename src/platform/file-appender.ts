@@ -2,7 +2,7 @@
 // a call of its own could not do. A process that exits waits for these lines as for those of its log (log-output.ts).
 import { MessageChannel, receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
 import { errorText } from '../base/errors.ts';
-import { creationMode } from './create.ts';
+import { type Access, creationMode } from './create.ts';
 import { startSmallThread, Total } from './line-writer.ts';
 import { logThreadData } from './log-output.ts';
 
@@ -35,6 +35,7 @@ port.on('message', ([path, line]) => {
 `;
 
 export class FileAppender {
+  readonly #mode: number;
   readonly #totals = logThreadData().logTotals;
   /** Number of appends that the thread has ended. */
   readonly #ended = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
@@ -44,8 +45,9 @@ export class FileAppender {
   /** Characters of the lines that are not written yet. */
   waitingLength = 0;
 
-  /** Starts the thread at once, since descriptors may have run out by the first line. */
-  constructor() {
+  /** Starts the thread at once, since descriptors may have run out by the first line. `access` is for new files. */
+  constructor(access: Access) {
+    this.#mode = creationMode(access);
     this.#tryToStart();
   }
 
@@ -87,7 +89,7 @@ export class FileAppender {
 
   #start(): MessagePort {
     const { port1: port, port2: far } = new MessageChannel();
-    const data = { port: far, mode: creationMode('file'), ended: this.#ended, totals: this.#totals };
+    const data = { port: far, mode: this.#mode, ended: this.#ended, totals: this.#totals };
     startSmallThread(PROGRAM, data, [far]).on('error', (error: Error) => this.#loseThread(error));
     port.on('message', (error: string | undefined) => this.#end(error));
     port.unref();

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { dirname } from 'node:path';
 import { KiB } from '../base/limits.ts';
-import { type Access, createFile } from './create.ts';
+import { createFile } from './create.ts';
 
 /** Most bytes that a sync by others may have to wait for: a millisecond or two on a common disk. */
 export const SLICE_BYTES = 256 * KiB;
@@ -63,13 +63,8 @@ export class SlicedFile {
 }
 
 /** Writes and syncs a file, but not its name in the directory. `wx` refuses an existing file. */
-export function writeSynced(
-  path: string,
-  flag: 'w' | 'wx',
-  chunks: Iterable<Uint8Array | string>,
-  access?: Access,
-): void {
-  const fd = createFile(path, flag, access);
+export function writeSynced(path: string, flag: 'w' | 'wx', chunks: Iterable<Uint8Array | string>): void {
+  const fd = createFile(path, flag);
   try {
     for (const chunk of chunks) fs.writeFileSync(fd, chunk);
     fs.fsyncSync(fd);
@@ -79,8 +74,8 @@ export function writeSynced(
 }
 
 /** Replaces the file's contents atomically, by way of `temporary` in the same directory. */
-export function replaceSynced(path: string, temporary: string, contents: string | Uint8Array, access?: Access): void {
-  writeSynced(temporary, 'w', [contents], access);
+export function replaceSynced(path: string, temporary: string, contents: string | Uint8Array): void {
+  writeSynced(temporary, 'w', [contents]);
   fs.renameSync(temporary, path);
   syncPath(dirname(path));
 }

@@ -51,7 +51,7 @@ export function flushLog(): void {
 export function logOutputOf(logfile: string): LogOutput {
   let output = outputs.get(logfile);
   if (output === undefined) {
-    output = new LogOutput(logfile === '' ? STDOUT : createFile(logfile, 'a'));
+    output = new LogOutput(logfile === '' ? STDOUT : createFile(logfile, 'a', 'group'));
     outputs.set(logfile, output);
   }
   return output;

@@ -25,10 +25,10 @@ export function openSqlite(file: string, readOnly = false): SqlDatabase {
  * file that SQLite made for an earlier release is closed to others too.
  */
 function prepareFile(file: string): void {
-  const fd = createFile(file, 'a');
+  const fd = createFile(file, 'a', 'group');
   try {
     const { mode, uid } = fs.fstatSync(fd);
-    if ((mode & OTHERS) !== 0 && uid === process.getuid?.()) fs.fchmodSync(fd, mode & creationMode('file'));
+    if ((mode & OTHERS) !== 0 && uid === process.getuid?.()) fs.fchmodSync(fd, mode & creationMode('group'));
   } finally {
     fs.closeSync(fd);
   }

@@ -2,6 +2,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { exchangeBoot } from '../../src/log/disk/boot-file.ts';
+import { makeDirectory } from '../../src/log/disk/data-dir.ts';
 import { lockDirectory } from '../../src/log/disk/directory-lock.ts';
 import { nodeConfigFiles } from '../../src/node/config-files.ts';
 import { historyFile } from '../../src/node/history-file.ts';
@@ -22,31 +24,35 @@ function folderUnder(umask: number): string {
 const modeOf = (file: string): string => (fs.statSync(file).mode & 0o777).toString(8);
 
 test.each([
-  ['000', '660', '770'],
-  ['022', '640', '750'],
-  ['077', '600', '700'],
-])('the umask %s gives files the mode %s, directories %s, and secrets 600', async (umask, file, directory) => {
+  ['000', '660', '640'],
+  ['022', '640', '640'],
+  ['077', '600', '600'],
+])('the umask %s gives logs the mode %s and the audit log %s, but opens no data', async (umask, file, audit) => {
   const dir = folderUnder(parseInt(umask, 8));
   historyFile(dir).read(1);
   logOutputOf(path.join(dir, 'node.log'));
   expect(auditFileError(path.join(dir, 'audit.log'))).toBeUndefined();
   onTestFinished(lockDirectory(dir));
+  makeDirectory(path.join(dir, 'data'));
+  exchangeBoot(path.join(dir, 'data'), 'one', 1);
   using database = openSqlite(path.join(dir, 'changes.sqlite'));
   database.exec('BEGIN; CREATE TABLE t (a)');
   await (await openDirectoryStore(path.join(dir, 'store'))).put('a/b', [Uint8Array.of(1)]);
   nodeConfigFiles.replace(path.join(dir, 'holdfast.conf'), Buffer.from('requirepass x'));
 
-  const names = [...filesBelow(dir).map((one) => path.relative(dir, one)), 'store', 'store/a'];
+  const names = [...filesBelow(dir).map((one) => path.relative(dir, one)), 'data', 'store', 'store/a'];
   expect(Object.fromEntries(names.map((name) => [name, modeOf(path.join(dir, name))]))).toEqual({
     'history.sqlite': file,
     'node.log': file,
-    'audit.log': file,
+    'audit.log': audit,
     LOCK: file,
     'changes.sqlite': file,
     'changes.sqlite-journal': file,
-    store: directory,
-    'store/a': directory,
-    'store/a/b': file,
+    data: '700',
+    'data/boot': '600',
+    store: '700',
+    'store/a': '700',
+    'store/a/b': '600',
     'holdfast.conf': '600',
   });
 });

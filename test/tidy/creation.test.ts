@@ -31,8 +31,8 @@ const WAYS = [
 const EXCEPTIONS = [
   // Each takes its mode from create.ts.
   "cli/chaos/fault-controls.ts: 'mkfifo'",
-  "cli/chaos/history-file.ts: fs.createWriteStream(path, { flags: 'wx', mode: creationMode('file') });",
-  "cli/doctor-machine.ts: fs.openSync(name, 'wx', ${creationMode('file')});",
+  "cli/chaos/history-file.ts: fs.createWriteStream(path, { flags: 'wx', mode: creationMode() });",
+  "cli/doctor-machine.ts: fs.openSync(name, 'wx', ${creationMode()});",
   "platform/file-appender.ts: appendFileSync(path, error === undefined ? line : '\\\\n' + line, { mode });",
   'platform/file-appender.ts: { appendFileSync } = require',
   // Each opens a file that exists.

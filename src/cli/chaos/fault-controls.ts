@@ -56,7 +56,7 @@ export class FaultControls {
     };
     createDirectory(this.#folder);
     writeFile(this.#setup.control, '');
-    execFileSync('mkfifo', ['-m', creationMode('file', 'owner').toString(8), this.#setup.gate, this.outputPath]);
+    execFileSync('mkfifo', ['-m', creationMode().toString(8), this.#setup.gate, this.outputPath]);
     this.#output = fs.openSync(this.outputPath, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
     this.#timer = setInterval(() => this.#copyOutput(), READ_EVERY_MS);
   }

@@ -106,7 +106,7 @@ export class HistoryFile {
   constructor(path: string, startedMs: number) {
     this.path = path;
     this.#startedMs = startedMs;
-    this.#stream = fs.createWriteStream(path, { flags: 'wx', mode: creationMode('file') });
+    this.#stream = fs.createWriteStream(path, { flags: 'wx', mode: creationMode() });
     this.#stream.on('error', (error) => (this.#error = error));
   }
 

@@ -73,7 +73,7 @@ export async function launch(options: LaunchOptions) {
   try {
     createDirectory(directory, { recursive: true });
     const file = path.join(directory, 'holdfast.conf');
-    writeFile(file, text, { access: 'owner' });
+    writeFile(file, text);
     const layout = { directory, nodes, file, isTemporary };
     const warning = environmentWarning(process.env);
     if (warning !== undefined) process.emitWarning(`startCluster: ${warning}; give them in the option directives`);

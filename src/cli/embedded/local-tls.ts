@@ -47,7 +47,7 @@ export function localTlsIn(dir: string): LocalTls {
 export function makeLocalTls(dir: string, nowMs: number): void {
   const file = (name: string): string => path.join(dir, 'tls', name);
   const write = (name: string, text: string): void =>
-    writeFile(file(name), text, { access: name.endsWith('.key') ? 'owner' : 'group' });
+    writeFile(file(name), text, { access: name.endsWith('.key') ? 'owner' : 'group-reads' });
   try {
     createDirectory(path.join(dir, 'tls'), { recursive: true });
     // Valid from yesterday, for clocks that are behind.

@@ -219,7 +219,6 @@ function makeSecret(file: string): void {
     writeFile(
       file,
       `# Shared secret of the nodes in this directory. A node that joins them needs the same line.\ncluster-secret ${newSecret()}\n`,
-      { access: 'owner' },
     );
   } catch (thrown) {
     throw new OperationalError('DATA_DIR', `${file} cannot be written: ${errorText(thrown)}`, { cause: thrown });

@@ -87,7 +87,7 @@ function openSlot(folder: string, key: number): MemoSlot | undefined {
   let fd: number | undefined;
   try {
     if (fs.statfsSync(folder).type !== TMPFS_MAGIC) return undefined;
-    fd = createFile(`${folder}/holdfast-${uid}`, O_RDWR | O_CREAT | O_NOFOLLOW, 'owner');
+    fd = createFile(`${folder}/holdfast-${uid}`, O_RDWR | O_CREAT | O_NOFOLLOW);
     const stat = fs.fstatSync(fd);
     if (stat.isFile() && stat.uid === uid && stat.nlink === 1 && (stat.mode & 0o022) === 0) {
       const at = (key % SLOTS) * SLOT_BYTES;

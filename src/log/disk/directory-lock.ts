@@ -61,7 +61,7 @@ export function lockDirectory(dir: string, platform: string = process.platform):
 
 function writePid(path: string): void {
   try {
-    writeFile(path, `${process.pid}\n`);
+    writeFile(path, `${process.pid}\n`, { access: 'group' });
   } catch (thrown) {
     // On a read-only file system the lock is enough; messages then can't name its owner.
     if ((thrown as NodeJS.ErrnoException).code !== 'EROFS') throw thrown;

@@ -11,9 +11,11 @@ import { errorText } from '../../base/errors.ts';
 import type { Clock } from '../../base/interfaces/clock.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { MiB } from '../../base/limits.ts';
-import { createFile } from '../../platform/create.ts';
+import { type Access, createFile } from '../../platform/create.ts';
 import { FileAppender } from '../../platform/file-appender.ts';
 
+/** Log collectors in the file's group may read it, but only its owner may change it. */
+const ACCESS: Access = 'group-reads';
 /** Longest wait for a line. It is shorter than the time after which a leader with a stuck engine hands over. */
 const WAIT_MS = 1000;
 const WAITING_LENGTH_MAX = 8 * MiB;
@@ -23,7 +25,7 @@ export function auditFileError(file: string): string | undefined {
   try {
     // Opening a pipe would block until somebody reads it.
     if (statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) return `${file} is a pipe`;
-    closeSync(createFile(file, 'a'));
+    closeSync(createFile(file, 'a', ACCESS));
     return undefined;
   } catch (thrown) {
     return `${file} cannot be written: ${errorText(thrown)}`;
@@ -54,7 +56,7 @@ export class AuditFile {
 
   set path(path: string) {
     this.#path = path;
-    if (path !== '') this.#appender ??= new FileAppender();
+    if (path !== '') this.#appender ??= new FileAppender(ACCESS);
   }
 
   write(event: object, logger: Logger): void {
