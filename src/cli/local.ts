@@ -77,7 +77,9 @@ export async function planLocal(argv: readonly string[]): Promise<LocalPlan> {
   };
   const cluster = { dir, nodes, witnesses, port, snapshots: true, directives: args, overrides };
   demandShards(dir, shards);
-  const plans = shards === 0 ? planNodes(cluster) : planShards(cluster, shards, tlsPort);
+  const tlsCluster = given.sources.has('tls-cluster') ? given.values['tls-cluster'] : overrides['tls-cluster'];
+  const seedPort = tlsCluster === 'yes' ? tlsPort : port;
+  const plans = shards === 0 ? planNodes(cluster) : planShards(cluster, shards, seedPort);
   return { dir, port, shards, tls, tlsPort, plans };
 }
 

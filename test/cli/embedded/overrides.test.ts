@@ -157,3 +157,24 @@ test('the environment reaches no node, and a warning names its variables without
     expect(environmentWarning({ [variable]: 'secret', HOME: '/' })).toMatch(new RegExp(`ignore ${variable}$`));
   expect(environmentWarning({ HOLDFAST_DIST: 'dist', HOLDFAST_PORT: '' })).toBeUndefined();
 });
+
+test.each([
+  [[], 4101],
+  [['--tls'], 4601],
+  [['--tls', '--tls-cluster', 'no'], 4101],
+])('the seeds of local shards name a tls-port only if nodes use TLS: %j', async (flags, seedPort) => {
+  const ports = ['--port', '4100', '--tls-port', '4600'];
+  const files = ['tls-cert-file', 'tls-key-file', 'tls-ca-cert-file'].flatMap((name) => [`--${name}`, 'some.pem']);
+  const { plans } = await planLocal([
+    '--dir',
+    directory,
+    '--shards',
+    '2',
+    '--nodes',
+    '1',
+    ...ports,
+    ...files,
+    ...flags,
+  ]);
+  expect(plans[0]!.args).toContain(`127.0.0.1:${seedPort}`);
+});
