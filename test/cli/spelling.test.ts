@@ -50,8 +50,8 @@ test('a directive takes its first argument after =', () => {
   expect(() => valuesOf('--requirepas=hunter2')).toThrow(/^(?![^]*hunter2)[^]*did you mean requirepass\?/);
 });
 
-test('holdfast key finds its FILE after an option with =', async () => {
-  await expect(keyOrderOf(['show', 'k', '--at=1', '--user=u', '/missing.conf'], 0)).rejects.toThrow(
+test.each(['--user=u', '--any-name'])('holdfast key finds its FILE after %s', async (option) => {
+  await expect(keyOrderOf(['show', 'k', '--at=1', option, '/missing.conf'], 0)).rejects.toThrow(
     'cannot read /missing.conf',
   );
 });

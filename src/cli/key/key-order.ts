@@ -13,7 +13,7 @@ import { ARCHIVE_WAIT_MS } from './past-state.ts';
 const LINES_DEFAULT = 100;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', a: '\x07', b: '\b' };
 /** Options without a value that `takeTarget` reads. */
-const TARGET_FLAGS = ['--tls', '--askpass'];
+const TARGET_FLAGS = ['--tls', '--any-name', '--askpass'];
 
 export const wrong = (text: string): OperationalError => new OperationalError('CONFIG', `command line: ${text}`);
 
