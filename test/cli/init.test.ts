@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { linkProof, secretOfPassword } from '../../src/base/link-keys.ts';
 import { init, join } from '../../src/cli/init.ts';
 import { encodeRestoreMeta, RestoreFile } from '../../src/snapshots/format/restore-files.ts';
 import { tempDir } from '../lib/temp-dir.ts';
@@ -55,5 +56,6 @@ test('a new member asks the cluster as masteruser: default may be shut out', asy
     ),
   ).rejects.toThrow(/WRONGPASS/);
   member.close();
-  expect(asked).toBe('*3\r\n$4\r\nAUTH\r\n$4\r\nnode\r\n$6\r\nsecret\r\n');
+  const [command, nonce, ...rest] = asked.split('\r\n').filter((line) => /^[^*$]/.test(line));
+  expect([command, ...rest]).toEqual(['STARTTLS', linkProof(secretOfPassword('secret'), nonce!), 'node']);
 });
