@@ -4,6 +4,7 @@ import net from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { OperationalError, errorText } from '../base/errors.ts';
 import { isReply } from '../base/refusals/frozen-replies.ts';
+import { sendingBytesOf } from '../platform/direct-write.ts';
 import { credentialsOf, distrustOf, serverNameOf, type TlsCredentials } from '../platform/tls-dial.ts';
 import { ReplyParser, type RespValue } from '../resp/reply-parser.ts';
 import type { Arg } from '../server/links/connection.ts';
@@ -80,6 +81,8 @@ export class RespClient {
   #pendingBytes = 0;
   #unwritten: Uint8Array[] = [];
   #unwrittenBytes = 0;
+  /** Bytes that the kernel had not taken at the last write or timeout. */
+  #sendingBytes = 0;
   #closed: OperationalError | undefined;
   #wakeRoom: (() => void) | undefined;
   /** Longest silence while a reply is due, if the connection may lie idle. */
@@ -92,7 +95,7 @@ export class RespClient {
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#data(chunk));
     socket.on('error', (error) => this.#end(errorText(error)));
-    socket.on('timeout', () => this.#end('no answer'));
+    socket.on('timeout', () => this.#timedOut());
     socket.on('close', () => this.#end('the connection ended'));
   }
 
@@ -216,6 +219,7 @@ export class RespClient {
   flush(): void {
     if (this.#unwritten.length === 0 || this.#closed !== undefined) return;
     this.#socket.write(Buffer.concat(this.#unwritten));
+    this.#sendingBytes = sendingBytesOf(this.#socket);
     this.#unwritten = [];
     this.#unwrittenBytes = 0;
   }
@@ -243,6 +247,14 @@ export class RespClient {
   allowIdleness(replyMsMax: number): void {
     this.#replyMsMax = replyMsMax;
     this.#noteIdleness();
+  }
+
+  /** Ends the connection unless a large write has advanced, which Node.js does not notice under TLS. */
+  #timedOut(): void {
+    const before = this.#sendingBytes;
+    this.#sendingBytes = sendingBytesOf(this.#socket);
+    if (this.#sendingBytes === 0 || this.#sendingBytes === before) this.#end('no answer');
+    else this.#socket.setTimeout(this.#socket.timeout ?? 0);
   }
 
   #noteIdleness(): void {

@@ -10,6 +10,18 @@ export function descriptorOf(socket: Socket): number {
   return (socket as unknown as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
 }
 
+interface Handle {
+  readonly writeQueueSize?: number;
+  /** TCP handle below a TLS handle, whose own count does not fall until a write is complete. */
+  readonly _parent?: Handle;
+}
+
+/** Returns the bytes of the current write that the kernel has not taken yet. */
+export function sendingBytesOf(socket: Socket): number {
+  const handle = (socket as unknown as { _handle?: Handle | null })._handle;
+  return (handle?._parent ?? handle)?.writeQueueSize ?? 0;
+}
+
 /** Returns true if TLS stands between the stream and its descriptor. */
 export const isEncrypted = (socket: Socket): boolean => (socket as { encrypted?: boolean }).encrypted === true;
 

@@ -1,11 +1,13 @@
-// A link's side of STARTTLS, against servers that lack the secret.
+// A link's side of STARTTLS, against servers that lack the secret, or are slow.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import net from 'node:net';
 import tls from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
+import { MiB } from '../../src/base/limits.ts';
 import { openLink } from '../../src/client/link.ts';
-import { acceptByKey } from '../../src/platform/tls-by-key.ts';
+import { RespClient } from '../../src/client/resp-client.ts';
+import { acceptByKey, connectByKey } from '../../src/platform/tls-by-key.ts';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
 
 /** Opens a link to a server that agrees to STARTTLS, and then gives its socket to `goOn`. */
@@ -38,4 +40,29 @@ test('a link refuses a certificate in place of the key', async () => {
 
 test('a link fails at once if the server ends in the handshake', async () => {
   await expect(linkTo((socket) => socket.end())).rejects.toThrow(/could not be encrypted: (?!no answer)/);
+});
+
+test('a link counts as silent only once the server takes no more of a large command', async () => {
+  const key = new Uint8Array(32);
+  const half = Promise.withResolvers<void>();
+  const takeHalf = (secured: tls.TLSSocket): void => {
+    onTestFinished(() => void secured.destroy());
+    secured.on('data', () => {
+      if (secured.bytesRead < 32 * MiB) return;
+      secured.pause();
+      half.resolve();
+    });
+  };
+  const server = net.createServer((socket) => acceptByKey(socket, key, takeHalf));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const plain = net.connect((server.address() as net.AddressInfo).port, '127.0.0.1');
+  const socket = await connectByKey(plain, key, 60_000);
+  const client = new RespClient(socket, { address: 'the server', host: '' });
+  const outcome = client.ask('PUBLISH', 'news', Buffer.alloc(96 * MiB)).catch(String);
+  await half.promise;
+  client.limitSilence(10);
+  await once(socket, 'timeout');
+  expect(client.closed).toBe(false);
+  expect(await outcome).toContain('no answer');
 });

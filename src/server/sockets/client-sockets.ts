@@ -9,7 +9,7 @@ import { type BoundSocket, Socket } from 'node:net';
 import { PackedBytes } from '../../base/held-bytes.ts';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
 import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
-import { descriptorOf, isEncrypted, resetOf, writeDirectly } from '../../platform/direct-write.ts';
+import { descriptorOf, isEncrypted, resetOf, sendingBytesOf, writeDirectly } from '../../platform/direct-write.ts';
 import { acceptByKey } from '../../platform/tls-by-key.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
@@ -107,7 +107,7 @@ class NetSocket implements ClientSocket {
   }
 
   get sendingBytes(): number {
-    return (this.#socket as unknown as { _handle?: { writeQueueSize?: number } | null })._handle?.writeQueueSize ?? 0;
+    return sendingBytesOf(this.#socket);
   }
 
   get closing(): boolean {
