@@ -1,6 +1,8 @@
 // The client port of a witness.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
+import { linkProof } from '../../src/base/link-keys.ts';
+import { openLink } from '../../src/client/link.ts';
 import {
   INFO_BUFFER_BYTES_MAX,
   INFO_CLIENTS_MAX,
@@ -8,6 +10,8 @@ import {
   type InfoPortOptions,
 } from '../../src/node/witness/info-port.ts';
 import { hashOf } from '../../src/commands/acl/user.ts';
+import { defaultValues } from '../../src/server/config/directives.ts';
+import { createClientListener } from '../../src/server/sockets/client-listener.ts';
 import { PeerQuestions } from '../../src/server/peer-questions.ts';
 import { CONNECT_MS_MAX, LastLogins, type LoginsAt, LOGINS_TOPIC } from '../../src/server/sessions/last-logins.ts';
 import { ManualClock } from '../server/manual-node.ts';
@@ -18,7 +22,7 @@ const silent = (): void => undefined;
 function portWith(values: Partial<InfoPortOptions['values']> = {}, logins?: LastLogins): InfoPort {
   return new InfoPort({
     ...(logins && { logins }),
-    values: { requirepass: '', masteruser: '', masterauth: '', 'protected-mode': true, ...values },
+    values: { ...defaultValues(), ...values },
     logger: { debug: silent, info: silent, warn: silent, error: silent },
     info: (sections) => `sections ${sections.join()}`,
     refusal: () => 'LOGONLY no',
@@ -28,6 +32,7 @@ function portWith(values: Partial<InfoPortOptions['values']> = {}, logins?: Last
 class Client {
   closing = false;
   readonly bufferedBytes = 0;
+  readonly isClear = true;
   readonly isLoopback: boolean;
   received = '';
   readonly #port: InfoPort;
@@ -68,6 +73,22 @@ test('answers INFO, PING and QUIT, however the bytes are split', () => {
   const client = new Client(portWith());
   expect([...request].map((char) => client.send(char)).join('')).toBe(replies);
   expect(client.closing).toBe(true);
+});
+
+test('encrypts a link by either cluster-secret, so that a snapshotter and init --join learn what it is', async () => {
+  const port = portWith({ requirepass: 'p', 'cluster-secret': 'new', 'cluster-secret-previous': 'old' });
+  const listener = createClientListener({ bind: ['127.0.0.1'], port: 0, backlog: 511, keepAliveSeconds: 0 }, port);
+  onTestFinished(() => listener.close());
+  await listener.listen();
+  const to = { host: '127.0.0.1', port: listener.port!, password: 'p' };
+  for (const secrets of [['new'], ['another', 'old']]) {
+    const { client, whyClear } = await openLink(to, { secrets });
+    expect(whyClear).toBeUndefined();
+    await expect(client.ask('HOLDFAST', 'STATUS')).rejects.toThrow('LOGONLY no');
+    client.close();
+  }
+  await expect(openLink(to, { secrets: ['another'] })).rejects.toThrow('a node without data');
+  expect(new Client(port).send(`STARTTLS n ${linkProof('new', 'n')}\r\nAUTH`)).toMatch(/^-ERR STARTTLS must come/);
 });
 
 test('knows the logins of its configuration, and no others', () => {

@@ -1,13 +1,15 @@
-// Client port of a node without data, which is a witness or waits for a cluster: answers INFO, PING, AUTH and QUIT, and
-// refuses every other command.
+// Client port of a node without data, which is a witness or waits for a cluster: answers INFO, PING, AUTH, STARTTLS and
+// QUIT, and refuses every other command.
 //
 // What must hold:
 // - Clients cost little memory: they are few, their commands are short, and one that does not read is disconnected.
 // - Once the cluster has users, their passwords count for the user default, the masteruser, and users with all rights.
 //   Until then, and where a user has none in the log, the logins in this node's own configuration do.
+import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
 import { KiB } from '../../base/limits.ts';
+import { OTHER_SECRET, provenKey, STARTTLS, STARTTLS_MISPLACED } from '../../base/link-keys.ts';
 import { sha256Hex } from '../../base/sha.ts';
 import { Args } from '../../resp/args.ts';
 import { RequestDecoder } from '../../resp/decoder.ts';
@@ -20,7 +22,10 @@ export const INFO_BUFFER_BYTES_MAX = 128 * KiB;
 const ARGUMENTS_MAX = 1024;
 
 export interface InfoPortOptions {
-  readonly values: Pick<ConfigValues, 'masterauth' | 'masteruser' | 'protected-mode' | 'requirepass'>;
+  readonly values: Pick<
+    ConfigValues,
+    'cluster-secret' | 'cluster-secret-previous' | 'masterauth' | 'masteruser' | 'protected-mode' | 'requirepass'
+  >;
   /** Absent on a node that belongs to no cluster yet. */
   readonly logins?: Pick<LastLogins, 'find' | 'hasUsers' | 'refreshes'>;
   readonly logger: Logger;
@@ -34,6 +39,7 @@ export interface InfoPortOptions {
 
 interface Client {
   readonly decoder: RequestDecoder;
+  inputBytes: number;
   isLoggedIn: boolean;
   /** True while a login waits for news of the users. Later commands wait behind it. */
   isWaiting: boolean;
@@ -77,12 +83,13 @@ export class InfoPort implements ClientEvents {
       inlineMax: INFO_BUFFER_BYTES_MAX,
       queryBufferBytesMax: INFO_BUFFER_BYTES_MAX,
     });
-    this.#clients.set(socket, { decoder, isLoggedIn: isOpen, isWaiting: false, hasEnded: false });
+    this.#clients.set(socket, { decoder, inputBytes: 0, isLoggedIn: isOpen, isWaiting: false, hasEnded: false });
   }
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
     const client = this.#clients.get(socket);
     if (client === undefined) return;
+    client.inputBytes += chunk.length;
     client.decoder.feed(chunk);
     this.#serve(socket, client);
   }
@@ -93,15 +100,18 @@ export class InfoPort implements ClientEvents {
       if (result === 'incomplete') return;
       if (result === 'error') return end(socket, `-ERR ${client.decoder.error}`);
       if (this.#args.is(0, 'QUIT')) return end(socket, '+OK');
-      const reply = this.#args.is(0, 'AUTH') ? this.#logIn(socket, client) : this.#reply(client);
+      const reply = this.#reply(socket, client);
       if (reply !== undefined) sentBytes += write(socket, reply);
       // Consensus shares this thread, and must not wait for a long pipeline.
       if (Math.max(sentBytes, socket.bufferedBytes) > INFO_BUFFER_BYTES_MAX) socket.destroy();
     }
   }
 
-  #reply(client: Client): string {
+  /** Returns undefined if the reply comes later, or from the socket. */
+  #reply(socket: ClientSocket, client: Client): string | undefined {
     const args = this.#args;
+    if (args.is(0, 'AUTH')) return this.#logIn(socket, client);
+    if (args.is(0, STARTTLS)) return this.#encrypt(socket, client);
     // ioredis 6 falls back to RESP2 only at this code. At any other error it drops its queued commands and subscriptions.
     if (args.is(0, 'HELLO') && args.count > 1 && args.is(1, '3'))
       return `-NOPROTO a node without data speaks only RESP2${client.isLoggedIn ? `: ${this.#options.refusal()}` : ''}`;
@@ -110,6 +120,17 @@ export class InfoPort implements ClientEvents {
     if (!args.is(0, 'INFO')) return `-${this.#options.refusal()}`;
     const text = this.#options.info(Array.from({ length: args.count - 1 }, (_, i) => args.latin1(i + 1).toLowerCase()));
     return `$${Buffer.byteLength(text)}\r\n${text}`;
+  }
+
+  /** Encrypts the link of a snapshotter or of init --join, which sends its password in no other way. */
+  #encrypt(socket: ClientSocket, client: Client): string | undefined {
+    const args = this.#args;
+    if (socket.isClear !== true || client.decoder.bufferedBytes > 0) return `-${STARTTLS_MISPLACED}`;
+    if (args.count !== 3) return '-ERR a node without data encrypts only by the cluster-secret';
+    const key = provenKey(clusterSecretsOf(this.#options.values), args.latin1(1), args.latin1(2));
+    if (key === undefined) return `-${OTHER_SECRET}`;
+    socket.encrypt?.(key, client.inputBytes);
+    return undefined;
   }
 
   /** Returns undefined if the reply comes later. */

@@ -4,8 +4,7 @@
 // - No byte that came in clear counts as part of the encrypted connection: no command has run before, and none follows.
 // - A wrong password is noted as a failed login, since the answer lets a caller test guesses.
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
-import { linkKey, linkProof, secretOfPassword, STARTTLS } from '../../base/link-keys.ts';
-import { sha256Hex } from '../../base/sha.ts';
+import { OTHER_SECRET, provenKey, secretOfPassword, STARTTLS, STARTTLS_MISPLACED } from '../../base/link-keys.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
@@ -16,19 +15,16 @@ type Host = Pick<ServerHost, 'accounts' | 'engine' | 'options'>;
 /** Returns the error reply. Without an error the socket answers, and the session's reply is skipped. */
 export function startTls(server: Host, session: SessionView, args: Args): string {
   const { socket, traffic } = session;
-  if (socket.isClear !== true || traffic.commands > 0 || !session.isQuiet)
-    return `ERR ${STARTTLS} must come first and alone, on a TCP connection without TLS`;
+  if (socket.isClear !== true || traffic.commands > 0 || !session.isQuiet) return STARTTLS_MISPLACED;
   if (args.count < 3 || args.count > 4) return Errors.syntax;
-  const [nonce, user] = [args.latin1(1), args.count === 4 ? args.latin1(3) : undefined];
-  // Hashes are compared, so that the time taken tells nothing about the proof.
-  const proof = sha256Hex(args.latin1(2));
-  const secret = secretsOf(server, user).find((one) => one && sha256Hex(linkProof(one, nonce)) === proof);
-  if (secret !== undefined) {
-    socket.encrypt?.(linkKey(secret, nonce), traffic.inputBytes);
+  const user = args.count === 4 ? args.latin1(3) : undefined;
+  const key = provenKey(secretsOf(server, user), args.latin1(1), args.latin1(2));
+  if (key !== undefined) {
+    socket.encrypt?.(key, traffic.inputBytes);
     session.replyMode = 'skip';
     return '';
   }
-  if (user === undefined) return 'WRONGPASS this node has another cluster-secret';
+  if (user === undefined) return OTHER_SECRET;
   const { accounts } = server;
   if (!accounts.knowsUsers) return accounts.noUsersError;
   if (!accounts.refreshesUsers(session)) accounts.refusedPassword(session, user, STARTTLS);
