@@ -38,3 +38,15 @@ test("a standby follows the changed lines of its primary's users, and not its ow
   await regions.until('the users', () => b.node.machine.users.find('alice') !== undefined);
   expect(b.node.machine.users.setNames).toEqual(['alice']);
 });
+
+test("a standby gets the times of its primary's changes of users, by which it judges edits after a promotion", async () => {
+  const regions = new Regions();
+  const [a, b] = [regions.add('a'), regions.add('b')];
+  for (const name of ['alice', 'bob']) a.ask(`ACL SETUSER ${name} on >x`);
+  await regions.becomeStandby(b, a);
+  a.ask('ACL DELUSER alice');
+  await regions.until('the deletion', () => b.node.machine.users.find('alice') === undefined);
+  const [theirs, ours] = [a, b].map(({ node }) => ['alice', 'bob'].map((one) => node.machine.stamps.find('user', one)));
+  expect(theirs).toMatchObject([{ isDeleted: true }, { isDeleted: false }]);
+  expect(ours).toEqual(theirs);
+});

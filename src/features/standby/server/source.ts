@@ -15,6 +15,7 @@ import { SEED_MS, type Stamp } from '../../../commands/stamps.ts';
 import type { Machine } from '../../../engine/machine/machine.ts';
 import { userOfLine } from '../../../engine/machine/line-edits.ts';
 import { RecordKind } from '../../../engine/machine/record-codec.ts';
+import { hasLineEdits } from '../../../old/settings.ts';
 import { commandFrame } from '../../../resp/frame.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import { KeyCopy } from '../../../server/links/key-copy.ts';
@@ -116,9 +117,9 @@ export class StandbySource implements ApplyObserver {
     return this.#server.engine.machine.slots.isPartial;
   }
 
-  /** Every standby needs the edits of lines: after a promotion, it must know which of its own members' edits are late. */
+  /** Every standby needs the stamps of lines and users, to know after a promotion which of its members' edits are late. */
   #sends({ kind }: Stamp): boolean {
-    return this.#isShard || kind === 'line';
+    return this.#isShard || kind === 'line' || (kind === 'user' && hasLineEdits(this.#server.engine.machine.version));
   }
 
   get backlogBytes(): number {
