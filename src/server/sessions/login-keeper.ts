@@ -1,5 +1,5 @@
-// Keeps the last known logins (last-logins.ts) on a member with data. While the member replays its log or has no
-// leader, they overrule its users, which may still have a login that is revoked. They never admit a login by themselves.
+// Keeps the last known logins (last-logins.ts) on a member with data. Until the member has applied as much of the
+// log, they overrule its users, which may still have a login that is revoked. They never admit a login by themselves.
 import type { UserState } from '../../commands/acl/user.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { NoteCipher, NotePlace } from '../config/note-file.ts';
@@ -108,7 +108,8 @@ export class LoginKeeper implements Service {
 
   newerLogin(name: string): Login | 'none' | undefined {
     const last = this.#last;
-    if (!this.#isOutdated || !last.hasUsers || this.#hasCaughtUp) return undefined;
+    // A node may find its leader while a login waits for the members, and is no less behind for that.
+    if (!last.hasUsers || this.#hasCaughtUp) return undefined;
     return last.digest === this.#ownLogins.digest ? undefined : (last.find(name) ?? 'none');
   }
 }

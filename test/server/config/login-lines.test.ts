@@ -288,12 +288,12 @@ describe('a node that replays its log', () => {
     ]);
   });
 
-  test('asks a member before a login, and so refuses a password that was replaced while it was down', () => {
+  test.each([0, 2])('asks a member, and so refuses a password that it has missed, with the leader %i', (leader) => {
     const members = new Members('requirepass root');
     members.stop(1);
     members.set('requirepass', 'new');
     members.start(2);
-    const node = members.startLoading(1, 0);
+    const node = members.startLoading(1, 1);
     const client = node.connect();
     client.send('AUTH root');
     expect(client.take()).toBe('');
@@ -305,6 +305,7 @@ describe('a node that replays its log', () => {
     members.pass(100);
     deliver(1, 2);
     deliver(2, 1);
+    node.state('follower', leader, 1);
     members.pass(100);
     expect(client.take()).toMatch(/^-(LOADING|CLUSTERDOWN)/);
   });
