@@ -21,7 +21,7 @@ import { scopeOf } from './denials.ts';
 import { effectiveRules } from './rights.ts';
 import { channelRules, commandsText, databaseRule, hasSpaces, keyRules, RuleError, type Selector } from './selector.ts';
 import { applyRules, DEFAULT_USER, hashOf, type User, UserState } from './user.ts';
-import { EVERYTHING, splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
+import { EVERYTHING, lostPassword, splitRules, tooManyRules, type UserLine, type Users } from './users.ts';
 
 const SECRET_BITS = 256;
 const SECRET_BITS_MAX = 4096;
@@ -100,6 +100,7 @@ function setUserForLog(args: Args, { accounts, table }: ServerApi, users: Users)
   const name = args.latin1(2);
   const error = nameError(name);
   if (error !== undefined) return error;
+  if (name === DEFAULT_USER && users.lacksOwnPassword) return lostPassword;
   const user = users.find(name);
   const given = withHashes(argumentsFrom(args, 3));
   const state = user?.state.copy() ?? new UserState();

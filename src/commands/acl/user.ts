@@ -10,6 +10,8 @@ import { type Denial, Rights, type Scope, effectiveRules } from './rights.ts';
 import { commandsText, type RuleCheck, RuleError, Selector, selectorText } from './selector.ts';
 
 export const DEFAULT_USER = 'default';
+/** Hash that no password has. It guards a node that has lost its requirepass, and must stay on that node. */
+export const NO_PASSWORD = '0'.repeat(64);
 const HASH = /^[0-9a-f]{64}$/;
 /** Limit for a user's rules: every node parses them for each new rule, and checks them for each command. */
 export const RULES_BYTES_MAX = 64 * KiB;

@@ -10,13 +10,16 @@ import { MiB, USERS_RULES_BYTES_MAX } from '../../base/limits.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import type { Denied, Where } from './api.ts';
 import type { RuleCheck } from './selector.ts';
-import { DEFAULT_USER, NOBODY, User, UserState, applyRules } from './user.ts';
+import { DEFAULT_USER, NO_PASSWORD, NOBODY, User, UserState, applyRules } from './user.ts';
 
 /** Limit from the room for numbers in a record; includes the default user. */
 export const USERS_MAX = 2 ** 14 - 1;
 export const tooManyUsers = `ERR there may be ${USERS_MAX} users`;
 
 export const tooManyRules = `ERR the rules of all users together may have ${USERS_RULES_BYTES_MAX / MiB} MiB`;
+
+export const lostPassword =
+  'ERR this node has lost its requirepass: log in as default first, or give that user one by CONFIG SET requirepass';
 
 export interface UserRecord {
   readonly name: string;
@@ -94,6 +97,11 @@ export class Users implements MachinePart {
   set ownPassword(hash: string | undefined) {
     this.#ownPassword = hash;
     if (!this.isDefaultSet) this.default.state = everything(hash);
+  }
+
+  /** True while the default user has this node's requirepass, and the node has lost that. Apply must not ask. */
+  get lacksOwnPassword(): boolean {
+    return !this.isDefaultSet && this.#ownPassword === NO_PASSWORD;
   }
 
   find(name: string): User | undefined {

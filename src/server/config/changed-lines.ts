@@ -55,6 +55,7 @@ import {
   isInEffect,
   linesAfter,
   type LoginLine,
+  type LoginLines,
   LoginReader,
   madeMsOf,
   stateOfLine,
@@ -134,7 +135,19 @@ export class ChangedLines implements Service, LineKeeper {
     }
     const seen = Object.fromEntries(Object.entries(note.seen).map(([name, { timeMs }]) => [name, { timeMs }]));
     this.#note = { ...note, seen, password: this.#reader.passwordAtStart ?? note.password };
+    this.#noteHidden(this.#reader.atStart);
     config.lineKeeper = this;
+  }
+
+  #noteHidden(given: LoginLines | undefined): void {
+    const hidden = given?.get(DEFAULT_LINE)?.hides;
+    if (hidden !== undefined && hidden !== this.#note.hidden) this.#note = { ...this.#note, hidden };
+  }
+
+  #readAgain(): LoginLines | undefined {
+    const given = this.#reader.now();
+    this.#noteHidden(given);
+    return given;
   }
 
   readonly #newId = (): string => randomHex(this.#server.options.entropy, ID_DIGITS);
@@ -238,7 +251,7 @@ export class ChangedLines implements Service, LineKeeper {
     const times = changeTimes(stamps);
     const before = this.#note.seen;
     if (times.every(([name, timeMs]) => before[name]?.timeMs === timeMs)) return;
-    const given = this.#reader.now();
+    const given = this.#readAgain();
     const lines = given && linesAfter(this.#note, given).lines;
     const seen: Record<string, Seen> = {};
     for (const [name, timeMs] of times) {
@@ -432,7 +445,8 @@ export class ChangedLines implements Service, LineKeeper {
     const isLeft = (line: string): boolean => {
       const name = userOfLine(line)!;
       const user = users.find(name);
-      if (user === undefined || (user === users.default && user.isFree && user.state.needsNoPassword)) return false;
+      if (user === undefined) return false;
+      if (user === users.default && (!users.isDefaultSet || (user.isFree && user.state.needsNoPassword))) return false;
       return (stamps.find('user', name)?.timeMs ?? 0) < (this.#noted(line).missingMs ?? Infinity);
     };
     const lines = new Set(this.#missing.values().filter(isLeft));
@@ -441,7 +455,7 @@ export class ChangedLines implements Service, LineKeeper {
       ...(lines.size === 0
         ? []
         : [`The configuration of ${member} has lost logins, which stay in force: ${namesOf([...lines])}`]),
-      ...(aclfile !== '' && this.#reader.now() === undefined
+      ...(aclfile !== '' && !this.#reader.isReadable()
         ? [`The aclfile of ${member} is missing, or its files have an error`]
         : []),
     ];
@@ -468,7 +482,7 @@ export class ChangedLines implements Service, LineKeeper {
     try {
       write();
       this.#note = rewrittenNote(this.#note, lines, false);
-      const password = this.#reader.now()?.get(DEFAULT_LINE);
+      const password = this.#readAgain()?.get(DEFAULT_LINE);
       const isWritten = password !== undefined && isInEffect(this.#server.engine.machine.users, DEFAULT_USER, password);
       if (isWritten && password.value !== lines.get(DEFAULT_LINE)) this.#takeLine(DEFAULT_LINE, password);
     } finally {
@@ -480,7 +494,7 @@ export class ChangedLines implements Service, LineKeeper {
   saveUsers(write: () => void): void {
     this.#demandLogged();
     write();
-    const given = this.#reader.now();
+    const given = this.#readAgain();
     if (given === undefined) return;
     for (const name of [...this.#logins.keys(), ...this.#missing]) {
       if (given.has(name)) continue;

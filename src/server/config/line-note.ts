@@ -1,7 +1,7 @@
 // Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
 // it changes. It is the file `lines.json` in the data directory:
 //   {cluster, version, sinceMs, lines: {"setting maxmemory": NotedLine}, had: {"setting maxmemory": Had},
-//    seen: {"user app": Seen}, password}
+//    seen: {"user app": Seen}, password, hidden}
 // A line's name is the kind and the name of its item (src/commands/stamps.ts). A user's value is a hash (login-lines.ts).
 //
 // Valid: the fields have their types. A note of another cluster counts as none.
@@ -67,6 +67,8 @@ export interface Note {
   readonly seen: Readonly<Record<string, Seen>>;
   /** Slow hash of the last requirepass that was not empty. It is dropped once the cluster has set the user default. */
   readonly password?: string | undefined;
+  /** Value of the last requirepass that a line of the user default has hidden. The cluster may have replaced it. */
+  readonly hidden?: string | undefined;
 }
 
 const linesOf = (lines: Lines, noted: (name: string, value: LineValue) => NotedLine): Note['lines'] =>

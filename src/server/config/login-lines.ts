@@ -6,7 +6,8 @@
 //   have the requirepass, so that gets a slow hash.
 // - The node reads its files again whenever a user changes. So it knows which of the two came first, the change or an
 //   edit of that user's line, and needs no file's time for that.
-// - An absence removes a user only while other users are left in the files, and never the user default.
+// - An absence removes a user only while other users are left in the files, and never the user default. Nor does it
+//   put the requirepass in force that the line of that user has hidden.
 import { errorText } from '../../base/errors.ts';
 import { sha256Hex, slowHashHex } from '../../base/sha.ts';
 import { applyRules, DEFAULT_USER, hashOfRequirepass, UserState } from '../../commands/acl/user.ts';
@@ -27,6 +28,8 @@ const DIGEST_DIGITS = 32;
 export interface LoginLine {
   readonly value: string;
   readonly rules: string;
+  /** Value that the requirepass would have without this line of the user default. */
+  readonly hides?: string;
 }
 
 /** Lines by their names. */
@@ -63,7 +66,9 @@ export function linesAfter(note: Note, given: LoginLines): { lines: Map<string, 
   for (const [name, { value }] of Object.entries(note.lines)) {
     if (userOfLine(name) === undefined) continue;
     const hasLostFile = !hasUsers && value !== REMOVED && !isOfRequirepass(value);
-    if (hasLostFile || (name === DEFAULT_LINE && !given.has(name))) {
+    const present = given.get(name)?.value;
+    const isGone = present === undefined || (present === note.hidden && !isOfRequirepass(value));
+    if (hasLostFile || (name === DEFAULT_LINE && isGone)) {
       missing.add(name);
       lines.delete(name);
     } else if (!given.has(name)) lines.set(name, REMOVED_LINE);
@@ -89,11 +94,14 @@ export class LoginReader {
   readonly #ofFlags: readonly string[];
   readonly #startingPassword: string;
   #lastHashed = { hash: '', slow: '' };
+  /** False if the last reading has failed. A node may start without its aclfile, and has no users then. */
+  #wasReadable: boolean;
 
   constructor(server: Host) {
     this.#server = server;
     const { users, values } = server.options.config;
     this.#startingPassword = values.requirepass;
+    this.#wasReadable = users.length > 0;
     this.atStart = this.#linesOf(users, values.requirepass);
     this.passwordAtStart = values.requirepass === '' ? undefined : this.#slowHashOf(values.requirepass);
     const ofFiles = new Set(values.aclfile === '' && users.length > 0 ? this.#read()?.users : users);
@@ -103,7 +111,13 @@ export class LoginReader {
   /** Returns the lines with which the node would start now; undefined if it would not start. */
   now(): LoginLines | undefined {
     const read = this.#read();
+    this.#wasReadable = read !== undefined;
     return read && this.#linesOf([...read.users, ...this.#ofFlags], read.password);
+  }
+
+  /** Reads only after a failure, since the alerts ask often and the engine waits for the disk. */
+  isReadable(): boolean {
+    return this.#wasReadable || this.now() !== undefined;
   }
 
   #read(): { readonly users: readonly string[]; readonly password: string } | undefined {
@@ -131,10 +145,10 @@ export class LoginReader {
       const rules = rest.join(' ');
       lines.set(lineName('user', name), { value: sha256Hex(rules).slice(0, DIGEST_DIGITS), rules });
     }
-    if (password !== '' && !lines.has(DEFAULT_LINE)) {
-      const rules = passwordRules(hashOfRequirepass(password)).join(' ');
-      lines.set(DEFAULT_LINE, { value: OF_REQUIREPASS + this.#slowHashOf(password), rules });
-    }
+    if (password === '') return lines;
+    const [own, value] = [lines.get(DEFAULT_LINE), OF_REQUIREPASS + this.#slowHashOf(password)];
+    const rules = passwordRules(hashOfRequirepass(password)).join(' ');
+    lines.set(DEFAULT_LINE, own === undefined ? { value, rules } : { ...own, hides: value });
     return lines;
   }
 

@@ -28,11 +28,19 @@ import {
   DEFAULT_USER,
   hashOf,
   hashOfRequirepass,
+  NO_PASSWORD,
   type Scope,
   type User,
   type UserState,
 } from '../../commands/acl/user.ts';
-import { LINK_USER, passwordRules, SNAPSHOTTER_USER, type Users, type UsersWatcher } from '../../commands/acl/users.ts';
+import {
+  LINK_USER,
+  lostPassword,
+  passwordRules,
+  SNAPSHOTTER_USER,
+  type Users,
+  type UsersWatcher,
+} from '../../commands/acl/users.ts';
 import type { SessionApi } from '../../commands/api.ts';
 import { clientLine } from '../../commands/connection/client.ts';
 import { Errors } from '../../commands/errors.ts';
@@ -66,8 +74,6 @@ type Host = Pick<
 >;
 
 const UNKNOWN_USER = '(unknown)';
-/** Hash that no password has. */
-const NO_PASSWORD = '0'.repeat(64);
 const SEED_RETRY_MS = 1000;
 /** Age up to which a change counts as known at once: clocks differ, and a write takes time. */
 const AT_ONCE_MS = 1000;
@@ -488,6 +494,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         }
       },
       save: () => {
+        if (this.#users.lacksOwnPassword) return lostPassword;
         const lines = this.#users.all.map((user) => `${user.line(this.#server.table)}\n`);
         const write = (): void => config.files.replace(aclfile, Buffer.from(lines.join(''), 'latin1'));
         try {

@@ -1,5 +1,5 @@
 // Edits of the aclfile, of `user` lines and of requirepass take effect at a restart, and undo no later change.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { hashOf } from '../../../src/commands/acl/user.ts';
 import { CONNECT_MS_MAX } from '../../../src/server/sessions/last-logins.ts';
 import type { ManualNode } from '../manual-node.ts';
@@ -253,6 +253,36 @@ describe('an absence', () => {
     expect([valid(members), members.alerts]).toEqual([['alice a1'], [expect.stringMatching(/: user default$/)]]);
   });
 
+  test('a missing line of default revives no replaced requirepass, but a new one counts', () => {
+    const members = withFile(ALICE, 'requirepass root');
+    members.set('requirepass', 'new');
+    expect(members.node(1).server.accounts.file!.save()).toBeUndefined();
+    write(members, ALICE);
+    members.restart(1);
+    members.restart(1);
+    expect([valid(members), members.alerts]).toEqual([
+      ['alice a1', 'default new'],
+      [expect.stringMatching(/n1 has lost logins.*user default$/)],
+    ]);
+    members.restart(1, `aclfile ${ACL}\nrequirepass third`);
+    expect([members.node(3).machine.users.default.accepts('third'), members.alerts]).toEqual([true, []]);
+  });
+
+  test('a node that has lost its requirepass gives no made-up password to the others', () => {
+    const members = withFile(ALICE, 'requirepass root');
+    members.start(1, `aclfile ${ACL}`);
+    const node = members.node(1);
+    expect(node.server.accounts.file!.save()).toMatch(/^ERR/);
+    const client = node.connect();
+    client.send('AUTH alice a1');
+    members.pass(CONNECT_MS_MAX + 100);
+    members.lead(1);
+    client.send('ACL SETUSER default -flushall');
+    members.commit(1);
+    expect(client.take()).toMatch(/^\+OK\r\n-ERR this node has lost its requirepass/);
+    expect(members.node(3).machine.users.isDefaultSet).toBe(false);
+  });
+
   test('an empty requirepass keeps the former password on its node, until a command drops it', () => {
     const members = new Members('requirepass root');
     members.restart(1, 'requirepass ""');
@@ -264,6 +294,17 @@ describe('an absence', () => {
     members.set('requirepass', '');
     expect([members.alerts, members.node(1).server.accounts.isOpen]).toEqual([[], true]);
   });
+});
+
+test('alerts read the files only while those have an error', () => {
+  const members = withFile();
+  const read = vi.spyOn(members.filesOf(1), 'read');
+  expect([members.alerts, read.mock.calls]).toEqual([[], []]);
+  write(members, 'nonsense', [1]);
+  members.run('ACL', 'SETUSER', 'bob', '-get');
+  expect(members.alerts).toEqual([expect.stringMatching(/aclfile of n1 is missing, or its files have an error/)]);
+  write(members, ADMIN + ALICE + BOB);
+  expect(members.alerts).toEqual([]);
 });
 
 test('the note has neither a password nor its SHA-256', () => {
