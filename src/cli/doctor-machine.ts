@@ -16,6 +16,7 @@ import { openSegment, segmentPlaces } from '../log/disk/wal-segment.ts';
 import { filesBelow, unlessGone } from '../platform/changing-files.ts';
 import { groupLimits } from '../platform/control-group.ts';
 import { createFileAside, creationMode } from '../platform/create.ts';
+import { helperEnvironment } from '../platform/helper-environment.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { openFilesMax } from '../platform/open-files.ts';
 import { ENCRYPTED_HEADER_BYTES, objectKeyId } from '../snapshots/stores/encrypted-store.ts';
@@ -271,7 +272,7 @@ const SYNC_ONCE = `
 export function hangs(place: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => resolve(true), 1000 * HUNG_SECONDS);
-    spawn(process.execPath, ['-e', SYNC_ONCE, '--', place], { stdio: 'ignore' })
+    spawn(process.execPath, ['-e', SYNC_ONCE, '--', place], { stdio: 'ignore', env: helperEnvironment() })
       .on('error', reject)
       .on('exit', () => resolve(false))
       .on('close', () => clearTimeout(timer));
@@ -333,6 +334,7 @@ function isClockSynchronised(): boolean | undefined {
       encoding: 'utf8',
       stdio: ['ignore', 'pipe', 'ignore'],
       timeout: 2000,
+      env: helperEnvironment(),
     });
     return (Number(status) & STA_UNSYNC) === 0;
   } catch {

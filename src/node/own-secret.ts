@@ -4,7 +4,7 @@
 // What must hold:
 // - A secret in the configuration wins, and CONFIG REWRITE never copies the node's own into it.
 // - Only the sole member of a cluster makes a secret. Other members would not know it.
-// - A node with a password never gives its secret up.
+// - A node whose configuration has a password never gives its secret up.
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';

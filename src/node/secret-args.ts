@@ -8,6 +8,7 @@ import { type ChildProcess, type IOType, spawn, type SpawnOptions } from 'node:c
 import fs from 'node:fs';
 import type { Socket } from 'node:net';
 import { optionArgOf } from '../base/option-arg.ts';
+import { FOREIGN_SECRETS } from '../platform/helper-environment.ts';
 import { directive, directiveNamed } from '../server/config/directives.ts';
 import { nameOf } from '../server/config/environment.ts';
 import { IGNORED_SECRETS } from '../server/config/redis-directives.ts';
@@ -16,7 +17,6 @@ import { MAIN } from './parent.ts';
 /** Number of the descriptor from which a child reads its Handover. */
 const PIPE_VARIABLE = 'HOLDFAST_PIPE';
 const SECRET_OPTION = /^user$|password$/;
-const FOREIGN_SECRETS: ReadonlySet<string> = new Set(['AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN', 'REDISCLI_AUTH']);
 const URL_LOGIN = /(?<=:\/\/).*@/s;
 
 interface Handover {

@@ -1,6 +1,7 @@
 // Limit of open files and sockets of this process, and the errors at that limit.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { helperEnvironment } from './helper-environment.ts';
 
 /** Returns the soft limit, which Node.js has raised to the hard one. Infinity if it is unlimited or unknown. */
 export function openFilesMax(): number {
@@ -17,6 +18,7 @@ function softLimitText(): string {
   try {
     return execFileSync('/bin/sh', ['-c', 'ulimit -n'], {
       encoding: 'utf8',
+      env: helperEnvironment(),
       stdio: ['ignore', 'pipe', 'ignore'],
     }).trim();
   } catch {

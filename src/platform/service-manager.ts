@@ -2,10 +2,11 @@
 // systemd's own program does.
 import { spawn } from 'node:child_process';
 import type { Logger } from '../base/interfaces/logger.ts';
+import { helperEnvironment } from './helper-environment.ts';
 
 export function notifyServiceManager(logger: Logger): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return;
-  const child = spawn('systemd-notify', ['--ready'], { stdio: 'ignore' });
+  const child = spawn('systemd-notify', ['--ready'], { stdio: 'ignore', env: helperEnvironment() });
   const failed = (reason: string): void =>
     logger.warn({ reason }, 'systemd could not be notified that this node is ready, and may keep waiting for it');
   child.once('error', (error) => failed(error.message));

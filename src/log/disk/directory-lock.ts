@@ -12,6 +12,7 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { errorText, OperationalError } from '../../base/errors.ts';
 import { writeFile } from '../../platform/create.ts';
+import { helperEnvironment } from '../../platform/helper-environment.ts';
 import { refuse } from './identity-file.ts';
 
 /** Flag of open(2), the same on all these systems; missing in Node's constants. */
@@ -86,6 +87,7 @@ function lockByCommand(dir: string, fd: number): void {
     const { error, status, signal, stderr } = spawnSync(command, args, {
       stdio: ['ignore', 'ignore', 'pipe', fd],
       encoding: 'utf8',
+      env: helperEnvironment(),
     });
     if ((error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT') continue;
     if (error !== undefined) throw error;
