@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { init } from '../../src/cli/init.ts';
 import { ObserverConnection } from '../../src/log/peers/observer-connection.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { needs } from '../lib/needs.ts';
@@ -55,6 +56,29 @@ test('start founds no cluster of several nodes with a password and no secret', a
   const { nodes } = await startCluster({ nodes: 2, directives, cold: true });
   const [first] = nodes.map((node) => run(['start', ...node.directives]));
   await first!.says(/no cluster is founded .*set the same long random cluster-secret on every node/);
+});
+
+test('a single node with a password grows only with a given secret, and the new node says so', async () => {
+  const { nodes } = await startCluster({ nodes: 2, cold: true });
+  const [first, second] = [nodes[0]!, nodes[1]!];
+  const password = ['--requirepass', PASSWORD];
+  init(undefined, ['--dir', first.dir, '--port', String(first.port), ...password], false);
+  const alone = run(['start', ...first.directives, ...password]);
+  const refused = run(['start', ...second.directives, ...password]);
+  await refused.says(/n1 .*set the same cluster-secret on every node/);
+  for (const one of [refused, alone]) one.kill('SIGKILL');
+  await Promise.all([refused.exited, alone.exited]);
+
+  const given = [...password, '--cluster-secret', 'the secret of this test'];
+  run(['start', ...first.directives, ...given]);
+  const joining = run(['start', ...second.directives, ...given]);
+  await until('the new size', () =>
+    first.withClient(async (client) => {
+      await client.ask('AUTH', PASSWORD);
+      return (await client.send('HOLDFAST', 'RESIZE', 2)) === 'OK';
+    }),
+  );
+  await joining.says(/made the data directory/);
 });
 
 test('no process of holdfast local shows a secret, and each has them all', async (context) => {
