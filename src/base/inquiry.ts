@@ -32,6 +32,8 @@ export interface BackupPoint {
   readonly protection?: BackupProtection | undefined;
   /** True if later changes of users are part of the state. They may not fit into an answer, so it is not restored twice. */
   readonly hasLaterUsers?: boolean;
+  /** True if the state decides the default user's passwords, so that no node's own requirepass counts. */
+  readonly guardsDefault?: boolean | undefined;
 }
 
 /** Decision to begin a cluster. Every founder keeps it in its directory, and passes it on to those that are late. */

@@ -20,6 +20,7 @@ import {
   type RestoredMember,
   type RestoreMeta,
 } from '../snapshots/format/restore-files.ts';
+import { defaultGuardOf } from '../snapshots/restore/restored-users.ts';
 
 export function assertEmpty(dir: string): void {
   const there = fs.existsSync(dir) ? fs.readdirSync(dir).filter((name) => name !== 'lost+found') : [];
@@ -54,7 +55,7 @@ export class RestoredDirectories {
     const { appliedIndex: index, appliedTerm: term, timeMs } = machine;
     const [clusterId, digest] = [randomBytes(8).toString('hex'), digestText(machine.digest())];
     this.#root = root;
-    this.#meta = { clusterId, index, term, timeMs, digest, ...origin };
+    this.#meta = { clusterId, index, term, timeMs, digest, ...origin, ...defaultGuardOf(machine) };
     const bytes = this.#orRemove(() => {
       this.#create();
       return this.#write(machine, line);

@@ -88,3 +88,7 @@ export function derivedClusterId(members: readonly Member[]): string {
   const text = members.map((member) => `${member.name}=${member.host}:${member.peerPort}`).join(',');
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
+
+/** Returns whether the directory began with a restored state that has overruled the node's own requirepass. */
+export const guardsDefaultIn = (values: Readonly<ConfigValues>): boolean =>
+  identityIn(values)?.bootstrap['guardsDefault'] === true;

@@ -39,7 +39,10 @@ export function newDirectoryOf(loaded: LoadedConfig, foundedIn: readonly string[
     nodeName: self.name,
     nodeId: self.id,
     members: storedMembers(members),
-    bootstrap: { ...(restored?.protection && { protection: restored.protection }) },
+    bootstrap: {
+      ...(restored?.protection && { protection: restored.protection }),
+      ...(restored?.guardsDefault === true && { guardsDefault: true }),
+    },
     ...(restored === undefined
       ? {}
       : { logBase: { index: restored.index, term: restored.term, timeMs: restored.timeMs } }),

@@ -61,7 +61,7 @@ import { StoredSnapshots } from '../snapshots/install/snapshot-installer.ts';
 import { ThreadSums } from '../snapshots/install/sums-thread.ts';
 import { LiveWriter } from '../snapshots/live/writer.ts';
 import type { Access } from './access.ts';
-import { identityIn } from './cluster-layout.ts';
+import { guardsDefaultIn, identityIn } from './cluster-layout.ts';
 import { logIgnored, nodeConfigFiles } from './config-files.ts';
 import { logRedisFiles } from './redis-files.ts';
 import { limitAtStartOf, loggerOptionsOf, type ConsensusReady, type ConsensusThread } from './consensus-start.ts';
@@ -377,7 +377,7 @@ export class Node {
       services: [
         ...services,
         (server) => new ChangedLines(server, isRestored, cipher),
-        (server) => new LoginKeeper(server, cipher),
+        (server) => new LoginKeeper(server, cipher, guardsDefaultIn(config.values)),
         () => dialler,
       ],
       clock: this.#clock,

@@ -27,7 +27,7 @@ import { seedsIn } from '../snapshots/install/snapshot-files.ts';
 import { type History, laterDecisions } from '../snapshots/restore/later-history.ts';
 import { ReplayReport } from '../snapshots/restore/replay.ts';
 import { beginNewCluster, END, Restore, type RestoreEvents } from '../snapshots/restore/restore.ts';
-import type { KnownLogins } from '../snapshots/restore/restored-users.ts';
+import { defaultGuardOf, type KnownLogins } from '../snapshots/restore/restored-users.ts';
 import { Survivor } from '../snapshots/restore/survivor.ts';
 import { type NodeStore, openNodeStore } from './store-options.ts';
 import { chooseLog, reachOf } from './surviving-node.ts';
@@ -126,7 +126,12 @@ async function restore(order: RestoreOrder): Promise<BackupPoint> {
   syncPath(folder);
   const { appliedIndex, appliedTerm: term, timeMs } = machine;
   const point = { clusterId, index: appliedIndex, term, timeMs, digest: digestText(machine.digest()) };
-  return { ...point, protection: later.protection, ...(later.users.length > 0 && { hasLaterUsers: true }) };
+  return {
+    ...point,
+    ...defaultGuardOf(machine),
+    protection: later.protection,
+    ...(later.users.length > 0 && { hasLaterUsers: true }),
+  };
 }
 
 routeLookups();

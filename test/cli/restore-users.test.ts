@@ -4,11 +4,13 @@ import os from 'node:os';
 import path from 'node:path';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { init } from '../../src/cli/init.ts';
 import { restore } from '../../src/cli/restore.ts';
 import { hashOf } from '../../src/commands/acl/user.ts';
 import { Users } from '../../src/commands/acl/users.ts';
 import { Stamps } from '../../src/commands/stamps.ts';
 import { loadParts } from '../../src/engine/machine/parts.ts';
+import { readIdentity } from '../../src/log/disk/identity-file.ts';
 import { readCatalog, segmentKey } from '../../src/snapshots/archive/catalog.ts';
 import { writeClusterRecord } from '../../src/snapshots/archive/cluster-records.ts';
 import { encodeSegment } from '../../src/snapshots/format/archive-segments.ts';
@@ -148,6 +150,10 @@ test.each([
   fs.writeFileSync(path.join(dir, 'password'), 'second\n');
   expect(await acceptedWith('--password-file', path.join(dir, 'password'))).toEqual(['second']);
   expect(output).not.toContain('holdfast rescue');
+  // Until it has loaded the users, a node must not trust its own file.
+  const node = path.join(dir, 'new', 'n1');
+  init(undefined, ['--dir', node, '--node-id', 'n1', '--port', '7001'], false);
+  expect(readIdentity(node).bootstrap['guardsDefault']).toBe(true);
 });
 
 test('files cannot seed a user again that was created and deleted after the moment', async () => {

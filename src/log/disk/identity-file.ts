@@ -49,6 +49,7 @@ export interface DataDirIdentity {
    * Opaque here. `founding`: the decision by which holdfast start made this directory (src/base/inquiry.ts).
    * `replaces`: the id of the cluster that this one has replaced on an operator's order.
    * `protection`: the later settings that a restore has kept (src/base/backup-policy.ts).
+   * `guardsDefault`: true if the restored state has overruled every node's own requirepass.
    */
   readonly bootstrap: Readonly<Record<string, unknown>>;
   /** Directory that the log is being moved to; null when that is done. */

@@ -120,9 +120,13 @@ type Restored = StartOptions['restored'];
 function restoredIn({ values, dir }: Surroundings): (Restored & { readonly members: readonly Member[] }) | undefined {
   const meta = restoredMeta(dir, values['cluster-id']);
   if (meta === undefined) return undefined;
-  const { clusterId, predecessor = '', index, term, timeMs, digest, protection } = meta;
+  const { clusterId, predecessor = '', index, term, timeMs, digest, protection, guardsDefault } = meta;
   const members = meta.members === undefined ? membersOf(values) : restoredMembers(values, meta.members);
-  return { clusterId, backup: { clusterId: predecessor, index, term, timeMs, digest, protection }, members };
+  return {
+    clusterId,
+    backup: { clusterId: predecessor, index, term, timeMs, digest, protection, guardsDefault },
+    members,
+  };
 }
 
 /** Returns false if the node goes back to its former directory instead. */
@@ -245,6 +249,7 @@ function directoryOf(
     bootstrap: {
       ...(founding && { founding }),
       ...(backup?.protection && { protection: backup.protection }),
+      ...(backup?.guardsDefault === true && { guardsDefault: true }),
       ...(replaces === undefined ? {} : { replaces }),
     },
     ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),

@@ -13,6 +13,7 @@ import { PeerQuestions } from '../../server/peer-questions.ts';
 import { LastLogins } from '../../server/sessions/last-logins.ts';
 import { createClientListener } from '../../server/sockets/client-listener.ts';
 import { HttpPort, METRICS_TYPE, type HttpPage } from '../../server/sockets/http-port.ts';
+import { guardsDefaultIn } from '../cluster-layout.ts';
 import { CatchUp } from '../catch-up.ts';
 import { logIgnored, nodeConfigFiles } from '../config-files.ts';
 import { type Launch, openMember, setUpConsensus } from '../consensus-setup.ts';
@@ -53,6 +54,7 @@ export async function serveWitness(loaded: LoadedConfig, tls: NodeTls | undefine
       log: logger,
       monotonicMs: () => clock.monotonicMs(),
     },
+    guardsDefault: guardsDefaultIn(values),
     clock,
     questions,
     hasOthers: true,

@@ -75,6 +75,8 @@ export interface LastLoginsOptions {
   readonly questions: Pick<PeerQuestions, 'ask' | 'connected'>;
   /** False on a single node, which has nobody to wait for. */
   readonly hasOthers: boolean;
+  /** True in a restored cluster that has overruled each node's requirepass. Without a note, no login is then known. */
+  readonly guardsDefault?: boolean;
   /** Returns whether the node needs the members' news now. */
   readonly isOutdated: () => boolean;
 }
@@ -97,7 +99,9 @@ export class LastLogins {
     this.file = new NoteFile(options.place, LOGINS_FILE);
     this.#connectsUntilMs = options.hasOthers ? options.clock.monotonicMs() + CONNECT_MS_MAX : 0;
     // This writes the note again, with the present key of the disk.
-    this.take(this.file.load(isNote) ?? { index: 0, users: null });
+    this.take(
+      this.file.load(isNote) ?? (options.guardsDefault === true ? { index: 1, users: [] } : { index: 0, users: null }),
+    );
     options.clock.after(POLL_MS, this.#poll);
   }
 

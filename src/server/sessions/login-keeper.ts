@@ -38,7 +38,7 @@ export class LoginKeeper implements Service {
   /** Count of changes whose logins the note was last given. */
   #keptChanges = -1;
 
-  constructor(server: Host, cipher?: NoteCipher) {
+  constructor(server: Host, cipher?: NoteCipher, guardsDefault = false) {
     this.#server = server;
     const { clock, members } = server.options;
     this.#last = new LastLogins({
@@ -46,6 +46,7 @@ export class LoginKeeper implements Service {
       clock,
       questions: server.questions,
       hasOthers: members.length > 1,
+      guardsDefault,
       isOutdated: () => this.#isOutdated,
     });
     server.questions.answerLater(LOGINS_TOPIC, (question, _, respond) => {

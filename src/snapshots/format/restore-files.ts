@@ -6,8 +6,8 @@
 //   restore/restore.json   written last: without it, the folder is ignored
 //
 // restore.json, format 1: one JSON object, {"format": 1, "clusterId": …, "index": …, "term": …, "timeMs": …, "digest":
-// …, "members": […], "predecessor": …, "protection": {SETTING: …}}. Valid: the format is known and every field has its
-// type. Index, term and digest must equal those in the other two files, which loading checks.
+// …, "members": […], "predecessor": …, "protection": {SETTING: …}, "guardsDefault": true}. Valid: the format is known
+// and every field has its type. Index, term and digest must equal those in the other two files, which loading checks.
 import { type BackupProtection, isBackupProtection } from '../../base/backup-policy.ts';
 import { isCount, isRecord } from '../../base/checks.ts';
 import { OperationalError, errorText } from '../../base/errors.ts';
@@ -48,11 +48,13 @@ export interface RestoreMeta {
   /** Id of the cluster that was restored. Missing as `members` is. */
   readonly predecessor?: string;
   readonly protection?: BackupProtection | undefined;
+  /** See BackupPoint. */
+  readonly guardsDefault?: boolean | undefined;
 }
 
 export function encodeRestoreMeta(meta: RestoreMeta): string {
-  const { clusterId, index, term, timeMs, digest, members, predecessor, protection } = meta;
-  return `${JSON.stringify({ format: RESTORE_FORMAT_VERSION, clusterId, index, term, timeMs, digest, members, predecessor, protection })}\n`;
+  const { clusterId, index, term, timeMs, digest, members, predecessor, protection, guardsDefault } = meta;
+  return `${JSON.stringify({ format: RESTORE_FORMAT_VERSION, clusterId, index, term, timeMs, digest, members, predecessor, protection, guardsDefault })}\n`;
 }
 
 /** Decodes restore.json. Throws DATA_DIR with a text that begins with `where`. */
@@ -93,6 +95,7 @@ export function decodeRestoreMeta(text: string, where: string): RestoreMeta {
     timeMs,
     digest,
     ...(protection && { protection }),
+    ...('guardsDefault' in file && file.guardsDefault === true && { guardsDefault: true }),
     ...(predecessor === undefined ? {} : { predecessor }),
   };
   if (members === undefined) return meta;

@@ -109,6 +109,10 @@ export function putUsers({ stamps, users }: Machine, restored: readonly Restored
   }
 }
 
+/** Returns the field by which a new cluster's nodes distrust their own requirepass before they have loaded the users. */
+export const defaultGuardOf = ({ users }: Machine): { readonly guardsDefault?: true } =>
+  users.isDefaultSet && !users.default.accepts('') ? { guardsDefault: true } : {};
+
 class Narrowing {
   readonly #names: CommandNames;
   readonly #known: ReadonlySet<string | undefined>;
