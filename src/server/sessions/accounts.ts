@@ -108,7 +108,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #challenges = new WeakMap<SessionApi, string>();
   /** Hash of the requirepass that the configuration has lost, once a client has given it. */
   #lostPassword = NO_PASSWORD;
-  /** Line of the default user that the aclfile last had at the start, at an ACL LOAD or at an ACL SAVE. */
+  /** Line of the default user that the aclfile last had at the start or at an ACL LOAD. ACL SAVE gives no password. */
   #defaultLine: string | undefined;
   #isSeeding = false;
   #hasCompared = false;
@@ -500,7 +500,6 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
         try {
           if (config.lineKeeper === undefined) write();
           else config.lineKeeper.saveUsers(write);
-          this.#defaultLine = defaultLineIn(lines);
           return undefined;
         } catch (thrown) {
           logger.warn({ file: aclfile, error: errorText(thrown) }, 'the users could not be written to the aclfile');

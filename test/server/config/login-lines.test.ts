@@ -209,6 +209,8 @@ test('a user that ACL SAVE has written is removed with its line', () => {
 test('ACL LOAD of a file without default revives no replaced requirepass, and keeps none that the file gave', () => {
   const members = withFile(ALICE, 'requirepass root');
   members.set('requirepass', 'new');
+  expect(members.node(1).server.accounts.file!.save()).toBeUndefined();
+  write(members, ALICE);
   load(members, 1);
   expect(ALL.map((id) => members.node(id).machine.users.default.accepts('root'))).toEqual([false, false, false]);
   expect(valid(members)).toEqual(['alice a1', 'default new']);
