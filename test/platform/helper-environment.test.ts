@@ -14,7 +14,7 @@ test.for([
   ['systemd-notify', (): void => notifyServiceManager(logger)],
   ['flock', (dir: string): void => lockDirectory(dir)()],
 ] as const)('%s inherits no secret', async ([program, run], context) => {
-  needs(context, 'procfs');
+  needs(context, 'flock');
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-helper-'));
   onTestFinished(() => {
     vi.unstubAllEnvs();
