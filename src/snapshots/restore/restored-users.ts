@@ -60,7 +60,9 @@ export function restoredUsers(
   const restored: RestoredUser[] = [];
   for (const name of [...new Set(names)].sort()) {
     const [before, own] = [setState(moment.users, name), moment.stamps.find('user', name)];
-    const versions = states.map(({ users }) => setState(users, name));
+    const versions = states.map((state, i) =>
+      name === DEFAULT_USER ? narrowing.defaultOf(state, states.slice(0, i)) : setState(state.users, name),
+    );
     const stamp = states
       .flatMap(({ stamps }) => stamps.find('user', name) ?? [])
       .filter(({ timeMs }) => timeMs > (own?.timeMs ?? 0))
@@ -81,7 +83,8 @@ export function restoredUsers(
       'a user has changed since the restored moment',
     );
     if (hasUsersOfMoment) continue;
-    if (name === DEFAULT_USER && now!.isOn && !hasLogin(now!) && hasLogin(later!))
+    const hadLogin = (): boolean => versions.some((version) => hasLogin(narrowing.inForce(name, version)!));
+    if (name === DEFAULT_USER && now!.isOn && !hasLogin(now!) && hadLogin())
       logger.warn(
         {},
         "the user default gets no password: its old one is revoked, and its new one may be an intruder's. Restore again with the present password in requirepass or --password-file, or run holdfast rescue",
@@ -130,6 +133,21 @@ class Narrowing {
   /** Returns the state that logins are judged by. */
   inForce(name: string, state: UserState | undefined): UserState | undefined {
     return state ?? (name === DEFAULT_USER ? this.#unsetDefault : undefined);
+  }
+
+  /**
+   * Returns the default user of a cluster. If it is still as a restore has made it from an earlier cluster's, it gets back
+   * the known passwords which that restore has dropped: nobody has revoked them.
+   */
+  defaultOf(state: State, earlier: readonly State[]): UserState | undefined {
+    const changedMs = ({ stamps }: State): number => stamps.find('user', DEFAULT_USER)?.timeMs ?? NaN;
+    // A restore keeps the time of a user's last change, or takes a millisecond off it.
+    const source = earlier.find((one) => [0, 1].includes(changedMs(one) - changedMs(state)));
+    const own = setState(state.users, DEFAULT_USER);
+    if (own === undefined || source === undefined) return own;
+    const { passwords } = setState(source.users, DEFAULT_USER) ?? this.#unsetDefault;
+    const known = passwords.filter((hash) => this.#known.has(hash));
+    return Object.assign(own.copy(), { passwords: [...new Set([...own.passwords, ...known])] });
   }
 
   /** Returns what an earlier and a later version of a user both allow. */
