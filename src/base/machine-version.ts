@@ -14,6 +14,9 @@ export const MACHINE_VERSION_FLOOR = 17;
 
 export const isBelowFloor = (version: number): boolean => version < MACHINE_VERSION_FLOOR;
 
+/** Returns whether a cluster of this version may have a member that does not know STARTTLS. */
+export const mayLackStartTls = (version: number): boolean => version < 18;
+
 /** Returns why this build does not work with a program whose newest version is this, or undefined if it does. */
 export function whyTooOld(what: string, version: number): string | undefined {
   if (!isBelowFloor(version)) return undefined;

@@ -106,12 +106,7 @@ function secretsNow(loaded: LoadedConfig): ClusterSecrets {
 }
 
 const feedOf = (loaded: LoadedConfig, options: Omit<PeerLogFeedOptions, 'secrets'>): PeerLogFeed =>
-  new PeerLogFeed({
-    ...options,
-    get secrets() {
-      return secretsNow(loaded);
-    },
-  });
+  new PeerLogFeed({ ...options, secrets: () => secretsNow(loaded) });
 
 const loggerOf = (values: ConfigValues): PinoLogger =>
   new PinoLogger({

@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 
 /**
- * Who may use a new file. `owner`, the default, is for data and secrets: a group such as `users` or `staff` may hold every
+ * Access to a new file. `owner`, the default, is for data and secrets: a group such as `users` or `staff` may hold every
  * account. The others are for logs and results of queries, which further programs read.
  */
 export type Access = keyof typeof FILE_MODES;

@@ -4,6 +4,7 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { inspect } from 'node:util';
 import { SignJWT } from 'jose';
 import { expect, onTestFinished, test } from 'vitest';
 import { HTTP_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
@@ -80,7 +81,7 @@ class World {
   async answers(pod: number, login: Login, command: readonly string[], expected: Reply | RegExp = 'OK'): Promise<void> {
     let last: unknown;
     await until(
-      () => `${login[0]} to get ${String(expected)} for '${command.join(' ')}' on hf-${pod}: ${JSON.stringify(last)}`,
+      () => `${login[0]} to get ${inspect(expected)} for '${command.join(' ')}' on hf-${pod}: ${JSON.stringify(last)}`,
       async () => {
         last = await this.ask(pod, login, ...command);
         return expected instanceof RegExp ? expected.test(JSON.stringify(last) ?? '') : last === expected;

@@ -41,7 +41,8 @@ const TIMINGS_DEFAULT: FeedTimings = {
 export interface PeerLogFeedOptions {
   /** Returns the present members, at least one, in the order in which they are tried. */
   readonly members: () => readonly FeedMember[];
-  readonly secrets: ClusterSecrets;
+  /** Asked before each connection. */
+  readonly secrets: () => ClusterSecrets;
   /**
    * Id of the cluster; '' if it is not known: then the first member that answers tells it, and members of others are
    * refused.
@@ -189,6 +190,7 @@ export class PeerLogFeed implements LogFeed {
     const member = members[this.#next % members.length] as FeedMember;
     const connection = new ObserverConnection(member, {
       ...this.#options,
+      secrets: this.#options.secrets(),
       clusterId: this.#clusterId,
       timings: this.#timings,
     });

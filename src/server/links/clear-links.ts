@@ -1,9 +1,6 @@
 // Links to other clusters that are not encrypted.
 import type { Alert } from '../../base/alert.ts';
 
-/** Machine version from which all members of a cluster answer STARTTLS. */
-export const ENCRYPTS_SINCE = 18;
-
 const ADVICE = {
   older: 'Upgrade the other cluster, or use TLS',
   'no-secret': 'Give both clusters the same cluster-secret, or set a standby-password, or use TLS',

@@ -113,7 +113,7 @@ const silent: Logger = { debug: () => undefined, info: () => undefined, warn: ()
 function feedOf(members: readonly { port: number }[], overrides: Partial<PeerLogFeedOptions> = {}): PeerLogFeed {
   const feed = new PeerLogFeed({
     members: () => members.map(({ port }, i) => ({ name: `m${i}`, host: '127.0.0.1', port })),
-    secrets: [SECRET],
+    secrets: () => [SECRET],
     clusterId: '',
     name: 'snapshotter',
     entropy: new NodeEntropy(),
@@ -366,7 +366,7 @@ describe('a log feed over the peer port', () => {
 
   test('a wrong secret and another cluster are refused, by both sides, without an entry', async () => {
     const member = await new Member(new MemoryFeedLog().grow(5), 1).start();
-    const wrong = await new Reader(feedOf([member], { secrets: ['another long secret altogether'] }), 1).fails();
+    const wrong = await new Reader(feedOf([member], { secrets: () => ['another long secret altogether'] }), 1).fails();
     expect([wrong.code, wrong.message]).toEqual(['PEER', expect.stringContaining('cluster-secret differs')]);
     const foreign = await new Reader(feedOf([member], { clusterId: 'c2' }), 1).fails();
     expect([foreign.code, foreign.message]).toEqual([

@@ -44,7 +44,7 @@ async function openPastLog(file: string | undefined, directives: readonly string
     openFeed: () =>
       new PeerLogFeed({
         members: () => members.feed,
-        secrets: clusterSecretsOf(values),
+        secrets: () => clusterSecretsOf(values),
         clusterId,
         name: `changes of ${values['node-id']}`,
         tls: peerTlsFrom(values),

@@ -1,9 +1,9 @@
 // Asks the nodes of another cluster the questions that a standby and its primary have for each other.
 import { OperationalError } from '../../../base/errors.ts';
 import { begun, type Job } from '../../../base/job.ts';
+import { mayLackStartTls } from '../../../base/machine-version.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
 import type { ServerHost } from '../../../server/host.ts';
-import { ENCRYPTS_SINCE } from '../../../server/links/clear-links.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import type { PulledPage } from '../machine/api.ts';
 import { type StandbyReport, isStandbyReport, isPageHead, type OtherCluster } from '../machine/state.ts';
@@ -34,11 +34,10 @@ export function* withNode<Result>(
   if (dial === undefined) throw new OperationalError('CONFIG', 'this node cannot connect to other clusters');
   const { 'standby-user': user, 'standby-password': password } = config.values;
   const login = { user: user === '' ? undefined : user, password, passwordFrom: 'the directive standby-password' };
-  const mayBeOlder = machineVersion < ENCRYPTS_SINCE;
   const remote = dial(address, {
     isTls,
     login,
-    mayBeOlder,
+    mayBeOlder: mayLackStartTls(machineVersion),
     connectMsMax: CONNECT_MS_MAX,
     silenceMsMax: SILENCE_MS_MAX,
   });
