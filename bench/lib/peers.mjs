@@ -379,7 +379,13 @@ export class Peers {
    */
   async start(
     name,
-    { watchStalls = false, attributeStalls = false, snapshotter = false, environment = {}, flags = [] } = {},
+    {
+      watchStalls = false,
+      attributeStalls = false,
+      snapshotter = false,
+      environment = {},
+      flags = /** @type {string[]} */ ([]),
+    } = {},
   ) {
     const kind = KINDS[name];
     const port = this.#firstPort + kind.offset;
