@@ -2,6 +2,7 @@
 // OUTCOME_SEEDS=N runs N seeds for each machine version.
 // Tier: all
 import { expect, test } from 'vitest';
+import { oldAt } from '../../../../src/old/old.ts';
 import { freshSeed } from '../../../lib/seeds.ts';
 import { RECORDED_COMMIT, VERSIONS } from '../../../old/recording.ts';
 import { expectSameLines, NODES, PLAIN, recordedBuild, SCRIPTS_SINCE } from './comparison.ts';
@@ -10,6 +11,10 @@ import { effectsOf, THIS_BUILD, traceOf } from './trace.ts';
 
 const SEEDS = Number(process.env['OUTCOME_SEEDS'] ?? 1);
 const ROUNDS_PER_TYPE = 4;
+
+/** Leaves out the count of changes at the versions at which no price or cut depends on it, so that it is a mere statistic. */
+const outcomesOf = (lines: readonly string[], version: number): readonly string[] =>
+  oldAt(version).flatCallPrices ? lines.map((line) => line.replace(/, \d+ changes;/, ';')) : lines;
 
 test.for(VERSIONS.filter((version) => version >= SCRIPTS_SINCE))(
   'calls in scripts have the outcomes of the earlier build at machine version %i',
@@ -21,7 +26,7 @@ test.for(VERSIONS.filter((version) => version >= SCRIPTS_SINCE))(
       const steps = planOf(seed, ROUNDS_PER_TYPE);
       const [node, local] = NODES[seed % NODES.length]!;
       const [own, wanted] = [traceOf(THIS_BUILD, version, steps, local), traceOf(build, version, steps, PLAIN)];
-      expectSameLines(steps, own, wanted, `seed ${seed}, ${node}`);
+      expectSameLines(steps, outcomesOf(own, version), outcomesOf(wanted, version), `seed ${seed}, ${node}`);
       const effects = effectsOf(THIS_BUILD, version, steps);
       expect(effects.some((line) => /for [\w, ]*holdfast[\w, ]*: \d+ \*\d+\r\n\$4\r\nXADD/.test(line))).toBe(true);
       expectSameLines(steps, effects, effectsOf(build, version, steps), `seed ${seed}, with listeners`);
