@@ -61,7 +61,10 @@ class Client {
 
   send(text: string): string {
     this.received = '';
-    this.#port.data(this as unknown as ClientSocket, Buffer.from(text));
+    const chunk = Buffer.from(text);
+    this.#port.data(this as unknown as ClientSocket, chunk);
+    // The listener reads the next client's bytes into the same memory.
+    chunk.fill('?');
     return this.received;
   }
 }

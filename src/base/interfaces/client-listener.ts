@@ -59,6 +59,7 @@ export interface ClientSocket {
 
 export interface ClientEvents {
   connected(socket: ClientSocket): void;
+  /** The chunk is valid only during the call: other sockets are read into the same memory. */
   data(socket: ClientSocket, chunk: Uint8Array): void;
   /**
    * The client will send no more, but may still read. Answer its commands, then call `end`, or the connection stays

@@ -92,6 +92,7 @@ export class InfoPort implements ClientEvents {
     client.inputBytes += chunk.length;
     client.decoder.feed(chunk);
     this.#serve(socket, client);
+    client.decoder.detach();
   }
 
   #serve(socket: ClientSocket, client: Client): void {
