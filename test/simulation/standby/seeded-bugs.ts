@@ -112,8 +112,8 @@ export const STANDBY_BUGS: readonly SeededBug[] = [
       'a replaced primary is told only once',
       ['fence'],
       'src/features/standby/server/standby-server.ts',
-      'yield* withAnyNode(server.options, addresses, isTls,',
-      "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server.options, addresses, isTls,",
+      'yield* withAnyNode(server, addresses, fencing.cluster,',
+      "yield* this.#log(['LINK', 'FORGET', id]);\n    yield* withAnyNode(server, addresses, fencing.cluster,",
     ),
   ),
   forced(
