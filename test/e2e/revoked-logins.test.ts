@@ -62,19 +62,37 @@ class World {
     return ['service', await tokenBy(privateKey)];
   }
 
-  /** Returns the reply to the last command; undefined if the node is down. */
-  async ask(pod: number, login: Login, ...command: readonly string[]): Promise<Reply | undefined> {
+  /** Returns undefined if the node is down. */
+  async #withClient<Result>(pod: number, use: (client: RespClient) => Promise<Result>): Promise<Result | undefined> {
     let client: RespClient | undefined;
     try {
       client = await RespClient.connect(this.set.port(pod));
-      const reply = await client.send('AUTH', ...login);
-      return command.length === 0 ? reply : await client.send(...command);
+      return await use(client);
     } catch (thrown) {
       if (client !== undefined && !(thrown instanceof ConnectionLost)) throw thrown;
       return undefined;
     } finally {
       client?.close();
     }
+  }
+
+  /** Returns the reply to the last command. */
+  ask(pod: number, login: Login, ...command: readonly string[]): Promise<Reply | undefined> {
+    return this.#withClient(pod, async (client) => {
+      const reply = await client.send('AUTH', ...login);
+      return command.length === 0 ? reply : client.send(...command);
+    });
+  }
+
+  /** Excepts a node that waits for a cluster: it can know no users, and tells only why it waits. */
+  admits(pod: number, login: Login): Promise<boolean | undefined> {
+    return this.#withClient(pod, async (client) => {
+      const [reply, info] = await client.pipeline([
+        ['AUTH', ...login],
+        ['INFO', 'raft'],
+      ]);
+      return reply === 'OK' && !JSON.stringify(info).includes('raft_state:waiting');
+    });
   }
 
   /** Repeats a command until it has this reply: an election may come at any time on a busy machine. */
@@ -99,7 +117,7 @@ class World {
   async probe(): Promise<void> {
     const { event } = this;
     const probeOne = async (pod: number, [way, login]: readonly [string, Login]): Promise<void> => {
-      if ((await this.ask(pod, login)) === 'OK') this.accepted.add(`${event}: hf-${pod} ignores ${way}`);
+      if (await this.admits(pod, login)) this.accepted.add(`${event}: hf-${pod} ignores ${way}`);
     };
     await Promise.all(this.set.all.flatMap((pod) => [...this.revoked].map((each) => probeOne(pod, each))));
   }
