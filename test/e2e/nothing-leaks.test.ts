@@ -8,6 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { Redis } from 'ioredis';
 import { expect, onTestFailed, onTestFinished, test, type TestContext } from 'vitest';
 import { PEER_PORT_OFFSET } from '../../src/cli/embedded/free-ports.ts';
+import { filesBelow } from '../../src/platform/changing-files.ts';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { needs } from '../lib/needs.ts';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
@@ -31,18 +32,16 @@ const flagsOf = (directives: Directives): string[] =>
 const linesOf = (directives: Directives): string =>
   Object.entries(directives).reduce((text, [name, value]) => `${text}${name} ${value}\n`, '');
 const variableOf = (name: string): string => `HOLDFAST_${name.toUpperCase().replaceAll('-', '_')}`;
-const pathsUnder = (dir: string): string[] =>
-  fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => path.join(dir, name));
 
 /** Returns false for a segment of the Raft log, which has the same ending. */
 const isLogFile = (file: string): boolean => file.endsWith('.log') && path.basename(path.dirname(file)) !== 'log';
 
-/** Returns no bytes for a folder, or for a file that a running node has removed meanwhile. */
+/** Returns no bytes for a file that a running node has removed meanwhile. */
 function bytesOf(file: string): Buffer {
   try {
     return fs.readFileSync(file);
   } catch (thrown) {
-    if (/^(ENOENT|EISDIR|ESRCH)$/.test(String((thrown as NodeJS.ErrnoException).code))) return Buffer.alloc(0);
+    if (/^(ENOENT|ESRCH)$/.test(String((thrown as NodeJS.ErrnoException).code))) return Buffer.alloc(0);
     throw thrown;
   }
 }
@@ -106,7 +105,7 @@ class Watched {
   get #logs(): Shown[] {
     return [
       ...this.#started.map(({ pid, output }): Shown => [`output of ${pid}`, Buffer.from(output)]),
-      ...pathsUnder(this.dir).flatMap((file): Shown[] => (isLogFile(file) ? [[`log ${file}`, bytesOf(file)]] : [])),
+      ...filesBelow(this.dir).flatMap((file): Shown[] => (isLogFile(file) ? [[`log ${file}`, bytesOf(file)]] : [])),
     ];
   }
 
@@ -331,7 +330,7 @@ test.for(WAYS)('nothing leaks: $way', { timeout: 3 * START_MS_MAX }, async ({ st
     /tier_cold_values:[1-9]/.test(String(await ask(east.tlsPort, 'INFO', 'tier'))),
   );
   await askAny(east, 'SAVE');
-  const files = pathsUnder(watched.dir);
+  const files = filesBelow(watched.dir);
   expect(files.some((file) => file.endsWith('manifest.json'))).toBe(true);
 
   const hash = (text: string): string => createHash('sha256').update(text).digest('hex');
@@ -345,7 +344,8 @@ test.for(WAYS)('nothing leaks: $way', { timeout: 3 * START_MS_MAX }, async ({ st
   const leaks = Object.entries(hidden).flatMap(([name, text]) =>
     watched.placesWith(text).map((place) => `${name} in the ${place}`),
   );
-  const open = files.filter((file) => ((fs.statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o007) !== 0);
+  const places = new Set([...files, ...files.map((file) => path.dirname(file))]);
+  const open = [...places].filter((file) => ((fs.statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o007) !== 0);
   expect([...leaks, ...open.map((file) => `${file} is open to others`)]).toEqual([]);
 
   // The recording has the members' and the snapshotters' connections, and shows a value that is sent in clear.
