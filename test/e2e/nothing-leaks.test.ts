@@ -345,6 +345,8 @@ test.for(WAYS)('nothing leaks: $way', { timeout: 3 * START_MS_MAX }, async ({ st
     watched.placesWith(text).map((place) => `${name} in the ${place}`),
   );
   const places = new Set([...files, ...files.map((file) => path.dirname(file))]);
+  // The test has made this folder itself.
+  places.delete(watched.dir);
   const open = [...places].filter((file) => ((fs.statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o007) !== 0);
   expect([...leaks, ...open.map((file) => `${file} is open to others`)]).toEqual([]);
 
