@@ -29,7 +29,8 @@ test.for(VERSIONS.filter((version) => version >= SCRIPTS_SINCE))(
       expectSameLines(steps, outcomesOf(own, version), outcomesOf(wanted, version), `seed ${seed}, ${node}`);
       const effects = effectsOf(THIS_BUILD, version, steps);
       expect(effects.some((line) => /for [\w, ]*holdfast[\w, ]*: \d+ \*\d+\r\n\$4\r\nXADD/.test(line))).toBe(true);
-      expectSameLines(steps, effects, effectsOf(build, version, steps), `seed ${seed}, with listeners`);
+      const wantedEffects = outcomesOf(effectsOf(build, version, steps), version);
+      expectSameLines(steps, outcomesOf(effects, version), wantedEffects, `seed ${seed}, with listeners`);
     }
   },
 );
