@@ -2,6 +2,7 @@
 // (spec.ts) adds the handler.
 import type { Args } from '../resp/args.ts';
 import type { EventRule, Propagation } from './effects/effects.ts';
+import type { Growth } from './growth/gauge.ts';
 import type { FunctionLibraries } from './scripting/function-libraries.ts';
 import type { KnownScripts } from './scripting/known-scripts.ts';
 
@@ -154,6 +155,8 @@ interface CommandTraits {
   readonly isPortable?: (args: Args) => boolean;
   /** Keyspace notifications of a write (effects/events.ts). Every write has this. */
   readonly events?: EventRule;
+  /** Bound on the memory that a write makes (growth/gauge.ts). Every write has this. */
+  readonly grows?: Growth;
   /** Read that replies the same on every node, so that scripts may call it. scripting/callable.ts lists Redis's own. */
   readonly repliesAlike?: boolean;
   /**

@@ -131,6 +131,7 @@ function specOf(
     propagates: fields.propagates,
     isPortable: fields.isPortable,
     events: fields.events,
+    grows: fields.grows ?? (flags.includes('denyoom') ? 'carried' : undefined),
     repliesAlike: fields.repliesAlike,
     onlyMoves: fields.onlyMoves,
     popsElements: fields.popsElements,

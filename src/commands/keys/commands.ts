@@ -8,6 +8,8 @@ import { Audience, type Propagation } from '../effects/effects.ts';
 import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/events.ts';
 import { asDeletions, jointly, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { copyBytes } from '../growth/values.ts';
 import { allKeysAreAbsent } from '../no-change.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 
@@ -96,6 +98,11 @@ const asCopy: Propagation = (effects, running) => {
   effects.writeArgs(undefined, running.args, Audience.holdfast | (redisCopies ? Audience.redis : 0));
 };
 
+function copyGrowth(gauge: Gauge): number {
+  const key = gauge.find(1);
+  return key === 0 ? 0 : copyBytes(gauge.scene.keyspace, key);
+}
+
 function handleCopy(context: CommandContext): void {
   const { args, reply, db } = context;
   let target = db;
@@ -135,6 +142,7 @@ export const keyCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Copies the value of a key to another key',
     complexity: 'O(N) where N is the number of elements; O(1) for strings',
+    grows: copyGrowth,
     propagates: asCopy,
     events: copyEvents,
     handler: handleCopy,

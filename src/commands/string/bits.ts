@@ -9,6 +9,7 @@ import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { lengthening } from './growth.ts';
 import { areReversed, isString, stringsOf } from './values.ts';
 
 export const offsetError = 'ERR bit offset is not an integer or out of range';
@@ -271,6 +272,7 @@ export const bitCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     since: '2.2.0',
     summary: 'Sets or clears a bit of a string and returns what it was',
+    grows: (gauge) => lengthening(gauge, Math.floor(integerClamped(gauge.args, 2) / 8) + 1),
     propagates: asSent,
     events: eventThenDel('$', 'setbit'),
     handler: handleSetbit,

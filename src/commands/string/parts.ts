@@ -5,7 +5,9 @@ import type { CommandContext } from '../context.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { lengthening } from './growth.ts';
 import { areReversed, isString, setTo, stringsOf } from './values.ts';
 
 function handleStrlen(context: CommandContext): void {
@@ -52,6 +54,11 @@ function validateSetrange(args: Args): string | undefined {
   const offset = integerClamped(args, 2);
   if (Number.isNaN(offset)) return Errors.notInteger;
   return offset < 0 ? Errors.offsetOutOfRange : undefined;
+}
+
+function setrangeGrowth(gauge: Gauge): number {
+  const written = gauge.args.length(3);
+  return written === 0 ? 0 : lengthening(gauge, integerClamped(gauge.args, 2) + written);
 }
 
 function handleSetrange(context: CommandContext): void {
@@ -115,6 +122,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
     summary: 'Overwrites a part of a string, lengthening it with zero bytes as needed',
     complexity: 'O(1) for short values, otherwise O(N) where N is the length of the value',
     validate: validateSetrange,
+    grows: setrangeGrowth,
     propagates: asSent,
     events: eventThenDel('$', 'setrange'),
     handler: handleSetrange,
