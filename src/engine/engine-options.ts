@@ -9,6 +9,7 @@ import type { LogBase } from '../base/log-base.ts';
 import type { ServerApi, SessionApi } from '../commands/api.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { ApplyPace } from './apply-loop.ts';
+import type { OwnRecord } from './internal-records.ts';
 import type { LiveSnapshotHost, LiveSnapshotWriter } from './live-snapshot.ts';
 import type { Bootstrap } from './machine/bootstrap.ts';
 import type { Machine } from './machine/machine.ts';
@@ -16,8 +17,25 @@ import type { Origin } from './machine/record-codec.ts';
 import type { PreviousProcess } from './previous-process.ts';
 import type { SnapshotInstaller } from './snapshot-install.ts';
 
+/** Questions that the engine asks before it takes a write, sends a batch or stops. Only the server knows the answers. */
+export interface EnginePolicy {
+  /** Returns true when the leader has no memory for growing writes, and nothing to evict. */
+  isOutOfMemory(): boolean;
+  /** Returns true when memory is lacking because the segments are full. */
+  areSegmentsFull(): boolean;
+  /** Returns the error for a forwarded write that is refused for lack of memory. */
+  outOfMemoryError(): string;
+  /** Returns true when fewer members are connected than min-replicas-to-write asks for. */
+  isShortOfReplicas(): boolean;
+  /** Returns true while a clean stop should wait, as for a PUBLISH that other nodes lack. */
+  hasOpenWork(): boolean;
+  /** Returns a record that is worth no entry of its own, for a batch that leaves anyway. */
+  takeRider(): OwnRecord | undefined;
+}
+
 /** Part of the server that the engine needs. Sessions are numbers here. */
 export interface EngineHost {
+  readonly policy: EnginePolicy;
   /**
    * Returns the writer for the reply to record (session, sequence), or undefined when no client waits for it any more.
    */

@@ -19,13 +19,13 @@ import { Backpressure } from './backpressure.ts';
 import { areWhole, entryOfNobody, waitersOfEntry } from './batches.ts';
 import { ClientBacklog } from './client-backlog.ts';
 import { ConsensusRequests } from './consensus-requests.ts';
-import { patienceMs, type EngineOptions } from './engine-options.ts';
+import { patienceMs, type EngineOptions, type EnginePolicy } from './engine-options.ts';
 import { ForwardDeduplicator } from './forward-deduplicator.ts';
 import { Forwarder } from './forwarder.ts';
 import { GatherTime } from './gather-time.ts';
 import { GracefulStop } from './graceful-stop.ts';
 import { FULL_RECORDS, GroupCommitDelay } from './group-commit-delay.ts';
-import { InternalRecords, type OwnRecord } from './internal-records.ts';
+import { InternalRecords } from './internal-records.ts';
 import type { LiveSnapshotWriter } from './live-snapshot.ts';
 import { LogQuota, shortageError } from './log-quota.ts';
 import { LogVersion } from './log-version.ts';
@@ -90,22 +90,10 @@ export class Engine implements ApplyHost {
   /** Returns the bytes of records that this node has taken and not applied. */
   readonly unappliedBytes = (): number =>
     this.#proposals.bytes + this.#forwards.bytes + this.#batch.records.recordBytes;
-  /** Returns true when the leader has no memory for growing writes, and nothing to evict. Set by the server. */
-  isOutOfMemory = (): boolean => false;
-  /** Returns true when the reason is that the segments are full. Set by the server. */
-  areSegmentsFull = (): boolean => false;
   /** Memory of the indexes that this node derives from the data. */
   indexBytes = 0;
   /** Part of that which deleted keys have left. No eviction could free it, so it counts only towards the ceiling. */
   vacantBytes = 0;
-  /** Returns the error for a forwarded write that is refused for that reason. Set by the server. */
-  outOfMemoryError = (): string => Errors.oom;
-  /** Returns true when fewer members are connected than min-replicas-to-write asks for. Set by the server. */
-  isShortOfReplicas = (): boolean => false;
-  /** Returns true while a clean stop should wait, as for a PUBLISH that other nodes lack. Set by the server. */
-  hasOpenWork = (): boolean => false;
-  /** Returns a record that is worth no entry of its own, for a batch that leaves anyway. Set by the server. */
-  takeRider = (): OwnRecord | undefined => undefined;
   readonly snapshotInstall: SnapshotInstall;
   readonly shortcut: ReplayShortcut;
   readonly #snapshotWriter: LiveSnapshotWriter | undefined;
@@ -170,7 +158,8 @@ export class Engine implements ApplyHost {
       options,
       this.outbox,
       this,
-      () => this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty && !this.hasOpenWork(),
+      () =>
+        this.#batch.count === 0 && this.#proposals.bytes === 0 && this.#forwards.isEmpty && !this.policy.hasOpenWork(),
     );
     this.#applyLoop = new ApplyLoop(machine, options.clock, this, options.pace);
     this.reads = new Reads(options, this.logClock, {
@@ -203,6 +192,10 @@ export class Engine implements ApplyHost {
 
   giveUpSentWrites(): void {
     this.#failLate(Infinity);
+  }
+
+  get policy(): EnginePolicy {
+    return this.#options.host.policy;
   }
 
   /** Memory that counts with the keyspace's: before the log, and never in apply. */
@@ -339,11 +332,11 @@ export class Engine implements ApplyHost {
     runsScripts = false,
   ): RecordBuilder {
     // Called first: to make room, the leader evicts keys, which adds a record of its own to this batch.
-    const isShortOfMemory = runsScripts && this.isOutOfMemory();
+    const isShortOfMemory = runsScripts && this.policy.isOutOfMemory();
     const batch = this.#batch.open();
     batch.begin(kind, protocol, db, this.#options.origin, session, sequence, user);
-    if (isShortOfMemory) batch.markShortOfMemory(this.areSegmentsFull());
-    if (runsScripts && this.isShortOfReplicas()) batch.markShortOfReplicas();
+    if (isShortOfMemory) batch.markShortOfMemory(this.policy.areSegmentsFull());
+    if (runsScripts && this.policy.isShortOfReplicas()) batch.markShortOfReplicas();
     return batch;
   }
 
@@ -420,7 +413,7 @@ export class Engine implements ApplyHost {
   }
 
   #addRider(): void {
-    const rider = this.#batch.isFull ? undefined : this.takeRider();
+    const rider = this.#batch.isFull ? undefined : this.policy.takeRider();
     if (rider === undefined) return;
     const sequence = this.#internal.add((error) => {
       // The next batch must not wait for a client to follow up on this record.
@@ -597,11 +590,11 @@ export class Engine implements ApplyHost {
       return;
     }
     // Called first: to make room, the leader evicts keys, which adds records of its own to this batch.
-    const isOutOfMemory = this.isOutOfMemory();
+    const isOutOfMemory = this.policy.isOutOfMemory();
     if (this.#batch.count + count > BATCH_RECORDS_MAX) this.flushNow();
     this.#gatherTime.forwarded(from, count);
     const taken = isOutOfMemory
-      ? withoutGrowth(records, count, this.machine, this.outOfMemoryError(), this.areSegmentsFull())
+      ? withoutGrowth(records, count, this.machine, this.policy.outOfMemoryError(), this.policy.areSegmentsFull())
       : records;
     this.#batch.open().append(taken, count);
     if (this.#batch.records.recordBytes >= BATCH_TARGET_BYTES) this.flush();

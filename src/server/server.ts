@@ -18,7 +18,7 @@ import { Errors } from '../commands/errors.ts';
 import type { Migration } from '../commands/keys/migration.ts';
 import type { MemoryFigures } from '../commands/server/memory-figures.ts';
 import type { CommandTable } from '../commands/table.ts';
-import type { EngineHost } from '../engine/engine-options.ts';
+import type { EngineHost, EnginePolicy } from '../engine/engine-options.ts';
 import type { Engine } from '../engine/engine.ts';
 import { RequestDecoder } from '../resp/decoder.ts';
 import { GuardedReply } from '../resp/guarded-reply.ts';
@@ -35,6 +35,7 @@ import { logRoomOf } from './config/relations.ts';
 import { JointSettings } from './config/joint-settings.ts';
 import { RunningConfig } from './config/running-config.ts';
 import { EffectStream } from './effects/effect-stream.ts';
+import { enginePolicyOf } from './engine-policy.ts';
 import { Eviction } from './eviction.ts';
 import { Expiry } from './expiry.ts';
 import type { ServerHost, ServerOptions } from './host.ts';
@@ -110,6 +111,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #accessReports!: AccessReports;
   /** Set by `attach`. */
   expiry!: Expiry;
+  policy!: EnginePolicy;
   memory!: MemoryGate<Session>;
   readonly version: string;
   readonly runId: string;
@@ -242,10 +244,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     engine.sink.onCountedEmpty = () => this.#gaps.countedEmpty();
     engine.machine.scripting.stats = this.stats;
     engine.machine.onCut = this.#cuts.report;
-    engine.isShortOfReplicas = () => !this.group.hasReplicasToWrite;
-    engine.hasOpenWork = () => this.pubsub.isAwaiting || this.pops.isBusy;
     engine.gracefulStop.beforeEnd = () => this.pubsub.leave();
-    engine.takeRider = () => this.pops.takeConfirmations();
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);
     engine.machine.listener = new ServerListener(this, this.#faults);
@@ -260,16 +259,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     config.onChange(() => this.ceiling.renew());
     this.#accessReports = new AccessReports(this, [eviction, ...caches]);
     config.onChange(() => this.#accessReports.review());
-    // The forwarding node has judged the write too, but perhaps by old figures, and only the leader evicts.
-    engine.isOutOfMemory = () => {
-      // A leader that has dropped out must not choose keys to evict by its own data.
-      if (engine.isOut) return false;
-      if (engine.isLeader) for (const cache of caches) cache.evictIfNeeded();
-      return eviction.isFull(0) || ceiling.isFull(0) || eviction.segmentsAreFull;
-    };
-    engine.areSegmentsFull = () => eviction.segmentsAreFull;
-    engine.outOfMemoryError = () =>
-      eviction.segmentsAreFull ? Errors.segmentsFull : ceiling.isFull(0) ? this.ceiling.error : Errors.oom;
+    this.policy = enginePolicyOf(this, { eviction, caches, ceiling });
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
     this.memory = new MemoryGate(
       { eviction, caches, ceiling },

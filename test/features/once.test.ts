@@ -222,7 +222,13 @@ describe('the gate', () => {
       client.send(`HOLDFAST ONCE ${startMs}-${name} INCR n`);
       const forward = node.forwards[0]!;
       const view = new RecordView();
-      const kept = withoutGrowth(forward.records, forward.count, node.machine, node.engine.outOfMemoryError(), false);
+      const kept = withoutGrowth(
+        forward.records,
+        forward.count,
+        node.machine,
+        node.engine.policy.outOfMemoryError(),
+        false,
+      );
       view.read(kept, 0, kept.length);
       node.commitForward(forward);
       return view.kind;

@@ -94,7 +94,8 @@ export class Tries {
       (this.#session.modes & SessionMode.tracking) === 0 &&
       watching.monitors.size === 0 &&
       !hasClass(settings['notify-keyspace-events'], 'm') &&
-      (historyOf === undefined || !(watching.usage.isObserved || engine.isShortOfReplicas() || engine.isOutOfMemory()))
+      (historyOf === undefined ||
+        !(watching.usage.isObserved || engine.policy.isShortOfReplicas() || engine.policy.isOutOfMemory()))
     );
   }
 

@@ -134,9 +134,9 @@ describe('a pop is confirmed', () => {
     worker.ask('LPOP q');
     node.engine.gracefulStop.begin();
     node.clock.endTurn();
-    expect(node.engine.hasOpenWork()).toBe(true);
+    expect(node.engine.policy.hasOpenWork()).toBe(true);
     node.commitAll();
-    expect([kept.size, node.engine.hasOpenWork()]).toEqual([0, false]);
+    expect([kept.size, node.engine.policy.hasOpenWork()]).toEqual([0, false]);
   });
 
   test('without a reply if the client wants none', () => {
@@ -211,7 +211,7 @@ describe('a pop is not confirmed', () => {
     const { id } = node.outbox.find((message) => message.type === 'transfer')!;
     node.deliver({ type: 'transferred', id, error: 'no other member is ready' });
     pass(node, 1200);
-    expect([worker.socket.closing, node.engine.hasOpenWork()]).toEqual([true, false]);
+    expect([worker.socket.closing, node.engine.policy.hasOpenWork()]).toEqual([true, false]);
     expect(node.machine.keptPops.returnedElements).toBe(1);
     node.engine.gracefulStop.refusesWrites = false;
     expect(list()).toEqual(JOBS);
@@ -308,7 +308,7 @@ describe('a slow reader on which the node hangs up', () => {
     const { id } = node.outbox.find((message) => message.type === 'transfer')!;
     node.deliver({ type: 'transferred', id, error: 'no other member is ready' });
     pass(node, 1200);
-    expect([node.engine.hasOpenWork(), node.machine.keptPops.returnedElements]).toEqual([false, 1]);
+    expect([node.engine.policy.hasOpenWork(), node.machine.keptPops.returnedElements]).toEqual([false, 1]);
   });
 });
 

@@ -107,7 +107,7 @@ describe('elements go back', () => {
     const { count, records } = node.forwards[0]!;
     leader.deliver({ type: 'forwarded', from: 2, id: 1, term: 1, count, records: sentBy(2, records) });
     commitAll(leader);
-    expect([leader.engine.isOutOfMemory(), ask(leader, 'LRANGE q 0 -1')]).toEqual([true, array('job')]);
+    expect([leader.engine.policy.isOutOfMemory(), ask(leader, 'LRANGE q 0 -1')]).toEqual([true, array('job')]);
   });
 
   test('once, after the record was refused', () => {
