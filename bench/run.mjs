@@ -30,6 +30,7 @@ import { Postgres } from './lib/postgres.mjs';
 import { hasPageMonitor } from './lib/processes.mjs';
 import { benchMove } from './move.mjs';
 import { benchOnce } from './once.mjs';
+import { benchOverload } from './overload.mjs';
 import { benchPostgres } from './postgres.mjs';
 import { benchPublish } from './publish.mjs';
 import { benchReplay } from './replay.mjs';
@@ -80,6 +81,7 @@ const RUN = {
   free: benchFree,
   long: benchLong,
   growth: benchGrowth,
+  overload: benchOverload,
   snapshot: benchSnapshot,
   'snapshot-time': benchSnapshotTime,
   'snapshot-waits': benchSnapshotWaits,

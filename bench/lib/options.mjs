@@ -31,6 +31,7 @@ export const BENCHES = [
   'free',
   'long',
   'growth',
+  'overload',
   'snapshot',
   'snapshot-time',
   'snapshot-waits',
@@ -73,6 +74,8 @@ const NUMBERS = {
   minutes: { fallback: 60, min: 0.1, whole: false },
   /** Microseconds that each sync takes longer in the bench workloads. */
   'sync-us': { fallback: 0, min: 0, whole: true },
+  /** Connections of the bench overload, in place of its own counts. */
+  connections: { fallback: undefined, min: 1, whole: true },
   /** First of 40 ports. */
   port: { fallback: 7600, min: 1024, whole: true },
   /** Seconds for which the memory bench holds its data. */
@@ -80,7 +83,7 @@ const NUMBERS = {
 };
 
 export const USAGE = `usage: npm run bench [-- [${BENCHES.join('|')}|all] ...] [--rounds 5] [--scale 1] [--members N] [--hold 10] [--case NAME]
-       [--keys N] [--repeats 3] [--share 0.5] [--from ${SOURCES.join('|')}] [--minutes 60] [--sync-us 0]
+       [--keys N] [--repeats 3] [--share 0.5] [--from ${SOURCES.join('|')}] [--minutes 60] [--sync-us 0] [--connections N]
        [--clients ${PLACES.join(',')}] [--reliable-pops] [--peers NAME,...] [--port 7600] [--out bench/results.ndjson] [--dist DIR] [--base DIR]
 Peers: ${CHOOSABLE_PEERS.join(', ')}.
 Without a name: ${DEFAULT_BENCHES.join(', ')}. --dist measures that build and compiles nothing;
@@ -105,11 +108,11 @@ export function parseOptions(words) {
     dist: undefined,
     base: undefined,
     from: SOURCES[0],
-    /** Places of clients that workloads measures beside the leader. With `follower`, publish sends through one. */
+    /** Places of clients that workloads measures beside the leader. With `follower`, publish and overload send through one. */
     clients: [],
     /** Whether the bench workloads also measures a cluster with `reliable-pops none`. */
     'reliable-pops': false,
-    /** Filter for the benches workloads, memory, free, long, types and sick: only cases whose names contain this run. */
+    /** Filter for the benches workloads, memory, free, long, overload, types and sick: only cases whose names contain this run. */
     case: '',
     ...Object.fromEntries(Object.entries(NUMBERS).map(([name, { fallback }]) => [name, fallback])),
   };
