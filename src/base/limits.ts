@@ -97,7 +97,7 @@ export const INLINE_BYTES_MAX = 64 * KiB;
 /** Default of `proto-max-bulk-len`, as in Redis; also the longest string value by default. */
 export const BULK_BYTES_DEFAULT = 512 * MiB;
 
-/** Reply length up to which no reply is refused, however little memory clients may use (`maxmemory-clients`). */
+/** Reply length up to which `maxmemory-clients` refuses no reply, however low it is. */
 export const REPLY_BYTES_MIN = 1 * GiB;
 /**
  * Longest reply of a command, transaction or script, however much memory there is: all clients wait while it is
@@ -121,6 +121,9 @@ assert(PEER_CHUNK_BYTES_MAX <= PEER_MESSAGE_BYTES_MAX, 'a chunk must not be larg
  */
 export const WAITING_KEYS_MAX = 1_000_000;
 export const WAITING_BYTES_MAX = 64 * MiB;
+/** The same two limits in a cluster with very little memory (`waitingLimitsOf`). */
+export const WAITING_KEYS_MIN = 100_000;
+export const WAITING_BYTES_MIN = 8 * MiB;
 
 /** Longest reply of a script, counting 16 bytes for each value, and longest error text; longer texts are cut off. */
 export const SCRIPT_REPLY_BYTES_MAX = 512 * MiB;

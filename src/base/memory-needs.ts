@@ -2,7 +2,7 @@
 //
 // The figures for load are measured peaks (test/e2e/memory-ceiling.test.ts): V8 lets the buffers of passing entries
 // pile up before it collects them.
-import { GiB, MiB } from './limits.ts';
+import { GiB, KiB, MiB, WAITING_BYTES_MAX, WAITING_BYTES_MIN, WAITING_KEYS_MAX, WAITING_KEYS_MIN } from './limits.ts';
 
 /** Snapshotter beside a node, by its `snapshot-source`. One that replays holds a second copy of the data. */
 export type SnapshotterBeside = 'none' | 'node' | 'replay';
@@ -105,6 +105,43 @@ export function scriptBytesOf(
   const freeBytes = limitBytes === 0 ? Infinity : limitBytes - neededBytes(dataBytes, snapshotter, DURING_SCRIPT);
   const units = Math.floor(Math.min(heapBytes * SCRIPT_HEAP_SHARE, freeBytes) / SCRIPT_UNIT_BYTES);
   return Math.max(1, units) * SCRIPT_UNIT_BYTES;
+}
+
+/** Length of a reply that no memory limit refuses. */
+const REPLY_BYTES_ALWAYS = 32 * MiB;
+
+/**
+ * Returns the longest reply of a node with this memory limit (0: none) and data: half of what the data leave, since a
+ * reply stays while load goes on. The largest value, which takes `largestLoadBytes` to load, can always be read.
+ */
+export function replyBytesOf(
+  limitBytes: number,
+  dataBytes: number,
+  snapshotter: SnapshotterBeside,
+  largestLoadBytes: number,
+): number {
+  if (limitBytes === 0) return Infinity;
+  const freeBytes = limitBytes - neededBytes(dataBytes, snapshotter, DURING_SCRIPT);
+  return Math.max(REPLY_BYTES_ALWAYS, wholeMiB(freeBytes / 2), largestLoadBytes / 2);
+}
+
+/** Most keys, and most bytes of commands, that all blocked clients may hold together. */
+export interface WaitingLimits {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+export const WAITING_LIMITS_MAX: WaitingLimits = { keys: WAITING_KEYS_MAX, bytes: WAITING_BYTES_MAX };
+
+/**
+ * Returns the limits for blocked clients in a cluster whose members can all spare this much of their heaps. A key
+ * takes about 500 bytes there, so the keys get half. Apply uses the result: a change needs a machine version.
+ */
+export function waitingLimitsOf(spareBytes: number): WaitingLimits {
+  return {
+    keys: Math.min(WAITING_KEYS_MAX, Math.max(WAITING_KEYS_MIN, Math.floor(spareBytes / KiB))),
+    bytes: Math.min(WAITING_BYTES_MAX, Math.max(WAITING_BYTES_MIN, wholeMiB(spareBytes / 16))),
+  };
 }
 
 /** Share of a tier's disk that live values may take. Compaction moves four bytes for each one that it then frees. */

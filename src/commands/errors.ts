@@ -1,5 +1,6 @@
 // Error texts of Redis 7.0 and of Holdfast, for all commands.
-import { MiB, WAITING_BYTES_MAX, WAITING_KEYS_MAX } from '../base/limits.ts';
+import { MiB } from '../base/limits.ts';
+import type { WaitingLimits } from '../base/memory-needs.ts';
 import { DISKS_FULL, LOG_FULL } from '../base/refusals/frozen-link.ts';
 
 export const Errors = {
@@ -30,7 +31,6 @@ export const Errors = {
   uncertain:
     'UNCERTAIN the write was appended to the log but this node lost contact with the majority: it may or may not have been applied',
   unblocked: 'UNBLOCKED client unblocked via CLIENT UNBLOCK',
-  tooManyWait: `ERR blocking commands wait for more than ${WAITING_KEYS_MAX} keys in all, or hold more than ${WAITING_BYTES_MAX / MiB} MiB: ask again later`,
   waitRefused: 'REFUSED this command waited, and ended the nodes that were to answer it: nothing was taken',
   waitForbidden: 'NOPERM this user has lost the right to the command while it was blocked: nothing was taken',
   waitDemoted: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
@@ -68,3 +68,6 @@ export const longPair = (bytes: number, bytesMax: number): string =>
   `ERR a field and its value of ${bytes} bytes together are longer than the ${bytesMax} that they may have`;
 export const unknownSubcommand = (sub: string, command: string): string =>
   `ERR unknown subcommand '${sub.slice(0, 128)}'. Try ${command.toUpperCase()} HELP.`;
+
+export const tooManyWaitError = ({ keys, bytes }: WaitingLimits): string =>
+  `ERR blocking commands wait for more than ${keys} keys in all, or hold more than ${bytes / MiB} MiB: ask again later`;

@@ -18,12 +18,12 @@ export class ReplyPool {
   readonly #free: Buffer[][] = SIZES.map(() => []);
   readonly #replyBytesMax: () => number;
 
-  /** `replyBytesMax`: most bytes that a writer may hold. */
+  /** `replyBytesMax`: most bytes of one reply. */
   constructor(replyBytesMax = (): number => Infinity) {
     this.#replyBytesMax = replyBytesMax;
   }
 
-  /** Throws ReplyTooLong if a writer may not hold so many bytes. */
+  /** Throws ReplyTooLong if a reply may not have so many bytes. */
   allow(bytes: number): void {
     if (bytes <= REPLY_CHUNK_BYTES_MAX) return;
     const bytesMax = this.#replyBytesMax();
@@ -38,9 +38,10 @@ export class ReplyPool {
     return Buffer.allocUnsafeSlow(bytesMin);
   }
 
-  /** Takes back a buffer exactly as `take` returned it. */
+  /** Takes back a buffer exactly as `take` returned it. Nothing may refer to its bytes any more. */
   giveBack(buffer: Buffer): void {
-    this.#keep(buffer.length, buffer);
+    // A reply that was too long must not leave its memory to the garbage collector while the next one is written.
+    if (!this.#keep(buffer.length, buffer)) (buffer.buffer as ArrayBuffer).transfer(0);
   }
 
   /** Takes back a buffer, or any view of it. */
@@ -50,11 +51,14 @@ export class ReplyPool {
     if (SIZES.includes(memory.byteLength)) this.#keep(memory.byteLength, Buffer.from(memory));
   }
 
-  #keep(size: number, buffer: Buffer): void {
+  /** Returns false if the pool has no use for the buffer. */
+  #keep(size: number, buffer: Buffer): boolean {
     const i = SIZES.indexOf(size);
-    if (i < 0) return;
+    if (i < 0) return false;
     const free = this.#free[i]!;
-    if (free.length * size < KEPT_BYTES_MAX) free.push(buffer);
+    if (free.length * size >= KEPT_BYTES_MAX) return false;
+    free.push(buffer);
+    return true;
   }
 
   /** Bytes of free buffers, for INFO. */

@@ -7,7 +7,8 @@
 // - All arguments are copied: values live in memory that the next command may change.
 // - A position (from `position()` or `beginArray`) is valid until `take`, or until something before it is truncated.
 // - A bulk that fits no pooled buffer gets one of its own size.
-// - A reply beyond the pool's limit throws ReplyTooLong before it takes more memory.
+// - A reply beyond the pool's limit throws ReplyTooLong before it takes more memory. The replies before it do not count,
+//   and neither do bytes for `raw`, which are in memory already.
 import { assert } from '../base/assert.ts';
 import type { ByteRanges } from '../base/byte-ranges.ts';
 import { formatDouble, type ReplyForms } from '../base/double.ts';
@@ -96,6 +97,8 @@ export class ReplyWriter implements Reply {
   /** Positions of open arrays, the innermost last. */
   readonly #open: number[] = [];
   #takes = 0;
+  /** Pending bytes that belong to earlier replies. */
+  #earlierBytes = 0;
 
   constructor(pool: ReplyPool = new ReplyPool()) {
     this.#pool = pool;
@@ -104,6 +107,11 @@ export class ReplyWriter implements Reply {
   /** Bytes written and not taken yet. */
   get pendingBytes(): number {
     return this.#fullBytes + this.#at;
+  }
+
+  /** Notes that all pending bytes belong to earlier replies. */
+  beginReply(): void {
+    this.#earlierBytes = this.#fullBytes + this.#at;
   }
 
   /** Memory held for these bytes. */
@@ -127,7 +135,7 @@ export class ReplyWriter implements Reply {
       this.#fullBytes = 0;
     }
     this.#chunk = EMPTY;
-    this.#at = 0;
+    this.#at = this.#earlierBytes = 0;
     this.#takes = (this.#takes + 1) % POSITION_TAKES;
     return taken;
   }
@@ -144,7 +152,7 @@ export class ReplyWriter implements Reply {
     socket.writeShort(this.#chunk, this.#at);
     this.#release(this.#chunk);
     this.#chunk = EMPTY;
-    this.#at = 0;
+    this.#at = this.#earlierBytes = 0;
     this.#takes = (this.#takes + 1) % POSITION_TAKES;
   }
 
@@ -367,8 +375,8 @@ export class ReplyWriter implements Reply {
   raw(bytes: Uint8Array, start: number, end: number): void {
     for (let from = start; from < end; from += RAW_CHUNK_BYTES) {
       const to = Math.min(end, from + RAW_CHUNK_BYTES);
-      const chunk = this.#room(to - from);
-      chunk.set(bytes.subarray(from, to), this.#at);
+      if (this.#at + to - from > this.#chunk.length) this.#nextChunk(to - from);
+      this.#chunk.set(bytes.subarray(from, to), this.#at);
       this.#at += to - from;
     }
   }
@@ -389,13 +397,14 @@ export class ReplyWriter implements Reply {
 
   /** Returns the current buffer, with room for `bytes` more. */
   #room(bytes: number): Buffer {
-    if (this.#at + bytes > this.#chunk.length) this.#nextChunk(bytes);
+    if (this.#at + bytes <= this.#chunk.length) return this.#chunk;
+    this.#pool.allow(this.pendingBytes - this.#earlierBytes + bytes);
+    this.#nextChunk(bytes);
     return this.#chunk;
   }
 
   #nextChunk(bytesMin: number): void {
     assert(bytesMin <= POSITION_OFFSET, () => `a reply buffer of ${bytesMin} bytes is beyond what a position can hold`);
-    this.#pool.allow(this.pendingBytes + bytesMin);
     if (this.#full.length === 0 && this.#at > 0 && this.#at + bytesMin <= REPLY_CHUNK_BYTES_MAX) {
       // Copying these few bytes costs less than sending two buffers.
       const larger = this.#pool.take(this.#at + bytesMin);

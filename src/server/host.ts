@@ -359,6 +359,8 @@ export interface ServerHost extends ServerApi {
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly lowestUsualBytes: number;
     readonly ownRoomBytes: number;
+    /** Longest reply that fits beside the data. */
+    readonly ownReplyBytes: number;
     readonly room: {
       readonly marginBytes: number;
       readonly isExhausted: boolean;

@@ -13,6 +13,7 @@ import {
   ceilingBytesOf,
   memoryLimitOf,
   neededBytes,
+  replyBytesOf,
   scriptBytesOf,
   type SnapshotterBeside,
   snapshotterBeside,
@@ -83,6 +84,9 @@ export class MemoryCeiling {
   #reservedBytes = 0;
   /** `script-bytes-max` at the last `renew` by `cron`. */
   #scriptBytesMax = 0;
+  /** Memory limit (0: none) and snapshotter at the last `renew`. */
+  #limitBytes = 0;
+  #snapshotter: SnapshotterBeside = 'none';
   #readMs = -Infinity;
   #loweredMs = -Infinity;
   readonly #warnedMs = { memory: -Infinity, disk: -Infinity, holes: -Infinity };
@@ -156,6 +160,13 @@ export class MemoryCeiling {
     return this.ownBytes + copySlackBytes(this.ownBytes) - this.#residentBytes - holeBytes;
   }
 
+  /** Longest reply that fits beside the data; Infinity without a memory limit. */
+  get ownReplyBytes(): number {
+    const { machine } = this.#server.engine;
+    const largestBytes = this.#limitBytes > 0 && machine.bootstrapped ? machine.keyspace.largestLoadBytes : 0;
+    return replyBytesOf(this.#limitBytes, this.#residentBytes, this.#snapshotter, largestBytes);
+  }
+
   get isReached(): boolean {
     return this.lowest.bytes > 0 && this.#heldBytes >= this.lowest.bytes;
   }
@@ -223,6 +234,8 @@ export class MemoryCeiling {
         );
     }
     this.ownBytes = ceilingBytes;
+    this.#limitBytes = limitBytes;
+    this.#snapshotter = snapshotter;
     this.room.setCeiling(ceilingBytes, limitBytes);
     this.ownScriptBytes = this.#scriptBytes(limitBytes, snapshotter);
     this.#readTierDisk();

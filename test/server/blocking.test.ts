@@ -1,7 +1,8 @@
 // Blocking commands: who is served, in which order, and what becomes of those who wait when a client, a leader, a node
 // or the log goes.
 import { describe, expect, test } from 'vitest';
-import { Errors } from '../../src/commands/errors.ts';
+import { WAITING_LIMITS_MAX } from '../../src/base/memory-needs.ts';
+import { Errors, tooManyWaitError } from '../../src/commands/errors.ts';
 import { RecordBuilder, RecordKind } from '../../src/engine/machine/record-codec.ts';
 import { BOOT, clientId, ManualNode, resp, type ManualSocket } from './manual-node.ts';
 
@@ -314,7 +315,7 @@ describe('a client that waits', () => {
     const node = ManualNode.leader();
     const keys = Array.from({ length: 400_000 }, (_, i) => `k${i}`).join(' ');
     const [first] = waiting(node, `BLPOP ${keys} 0`, `BLPOP ${keys} 0`);
-    expect(send(node, node.connect(), `BLPOP ${keys} 0`)).toBe(`-${Errors.tooManyWait}\r\n`);
+    expect(send(node, node.connect(), `BLPOP ${keys} 0`)).toBe(`-${tooManyWaitError(WAITING_LIMITS_MAX)}\r\n`);
     first!.destroy();
     node.clock.pass(50);
     commitAll(node);

@@ -29,7 +29,7 @@ import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { DEFINITIONS, Definitions } from '../../commands/definitions.ts';
-import { Errors } from '../../commands/errors.ts';
+import { Errors, tooManyWaitError } from '../../commands/errors.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
@@ -56,7 +56,7 @@ import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './pa
 import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView } from './record-codec.ts';
-import { Waiters } from './waiters.ts';
+import { Waiters, waitingLimits } from './waiters.ts';
 import { Watches } from './watches.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
@@ -518,8 +518,8 @@ export class Machine implements MachineHost {
       }
       let { waits } = context;
       context.waits = undefined;
-      if (waits !== undefined && !this.waiters.begin(record, context.args, waits)) {
-        context.reply.error(Errors.tooManyWait);
+      if (waits !== undefined && !this.waiters.begin(record, context.args, waits, waitingLimits(context))) {
+        context.reply.error(tooManyWaitError(waitingLimits(context)));
         waits = undefined;
       }
       if (slots.changes !== changes) {

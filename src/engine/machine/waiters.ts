@@ -4,10 +4,12 @@
 // What must hold: a client waits in one command at a time; a node has waiting clients only since its last start; the
 // first to wait for a key is served first.
 import { keyId } from '../../base/key-id.ts';
-import { WAITING_BYTES_MAX, WAITING_KEYS_MAX } from '../../base/limits.ts';
+import { WAITING_LIMITS_MAX, type WaitingLimits, waitingLimitsOf } from '../../base/memory-needs.ts';
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import type { Wait } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../../commands/machine-part.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
@@ -62,6 +64,12 @@ const UNBLOCK_ERRORS: ReadonlyMap<UnblockReason, string> = new Map([
   [UnblockReason.asked, Errors.unblocked],
   [UnblockReason.forbidden, Errors.waitForbidden],
 ]);
+
+/** Returns the limits in force. They follow the heap that every member can spare, which the log has for scripts. */
+export function waitingLimits({ old, settings }: { old: Old; settings: ReplicatedSettings }): WaitingLimits {
+  if (old.waitsIgnoreMemory) return WAITING_LIMITS_MAX;
+  return waitingLimitsOf(settings['script-bytes-ceiling'] || settings['script-bytes-max']);
+}
 
 export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   readonly #all = new Set<Waiter>();
@@ -152,8 +160,9 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
     { node, boot, session, sequence, protocol, db, bytes, payload, end }: RecordView,
     args: Args,
     { claimMs, dueMs, group, keys: places, type }: Wait,
+    limits: WaitingLimits,
   ): boolean {
-    if (this.#keys + places.length > WAITING_KEYS_MAX || this.#bytes + end - payload > WAITING_BYTES_MAX) return false;
+    if (this.#keys + places.length > limits.keys || this.#bytes + end - payload > limits.bytes) return false;
     const keys = places.map((place) => [place, args.latin1(place)] as const);
     this.add(
       {

@@ -78,4 +78,8 @@ export const OF_MACHINE = {
     last: 17,
     was: 'The machine keeps the elements that it pops for a waiting client only if reliable-pops covers their key.',
   },
+  waitsIgnoreMemory: {
+    last: 17,
+    was: 'Blocked clients may wait for a million keys, with 64 MiB of commands, however little memory the members have.',
+  },
 } satisfies Behaviours;

@@ -1,4 +1,5 @@
 // Connects Pub/Sub and client-side caching to this server's connections.
+import { TRACKING_TABLE_BYTES_MAX } from '../../base/limits.ts';
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from '../sessions/session-view.ts';
 import { AbsentMembers } from './absent-members.ts';
@@ -90,14 +91,21 @@ export function makePubSub(server: Host, gaps: Gaps): PubSub<SessionView> {
   });
 }
 
+/** Share of the node's memory that tracked keys may take. */
+const TRACKING_SHARE = 1 / 16;
+
 export function makeTracking(server: Host): Tracking<SessionView> {
-  return new Tracking<SessionView>({
-    keyRightsOf: ({ account: { state } }) => (state.selectors.some(({ hasAllKeys }) => hasAllKeys) ? undefined : state),
-    client: (id) => server.sessions.get(id),
-    isSubscribed: (session) => server.pubsub.isSubscribed(session),
-    push: (session, frame) => push(server, session, frame),
-    keysMax: () => server.options.config.values['tracking-table-max-keys'],
-  });
+  return new Tracking<SessionView>(
+    {
+      keyRightsOf: ({ account: { state } }) =>
+        state.selectors.some(({ hasAllKeys }) => hasAllKeys) ? undefined : state,
+      client: (id) => server.sessions.get(id),
+      isSubscribed: (session) => server.pubsub.isSubscribed(session),
+      push: (session, frame) => push(server, session, frame),
+      keysMax: () => server.options.config.values['tracking-table-max-keys'],
+    },
+    Math.min(TRACKING_TABLE_BYTES_MAX, (server.options.machineBytes ?? Infinity) * TRACKING_SHARE),
+  );
 }
 
 /** Returns why a subscriber may not send this command, if so. */

@@ -148,7 +148,11 @@ export class Tracking<S extends TrackingSession> implements TrackingApi<S> {
     if (state === undefined || state.isBroadcast) return;
     // Reads in a transaction or script always count: invalidating a key that is not cached does no harm.
     if (isAlone && ((state.isOptIn && !state.caches) || (state.isOptOut && state.caches))) return;
-    for (const key of keys) this.#remember(key, client.id);
+    for (const key of keys) {
+      this.#remember(key, client.id);
+      // One read may name more keys than fit into memory.
+      if (this.#bytes > this.#bytesMax) this.trim();
+    }
     this.trim();
   }
 

@@ -10,7 +10,8 @@ import { LocalFault } from '../../base/assert.ts';
 import type { Timer } from '../../base/interfaces/clock.ts';
 import { slotOfName } from '../../commands/cluster/slots.ts';
 import type { CommandContext, LocalWait } from '../../commands/context.ts';
-import { Errors } from '../../commands/errors.ts';
+import { Errors, tooManyWaitError } from '../../commands/errors.ts';
+import { waitingLimits } from '../../engine/machine/waiters.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { GuardedChanges } from '../../store/keyspace/guarded-changes.ts';
@@ -44,6 +45,9 @@ export class BlockedReads implements KeyChanges {
   readonly #ready = new Set<BlockedRead>();
   #keyspace: Keyspace | undefined;
   #isLeaving = false;
+  /** Keys and bytes of all waiting reads. They have the same limits as the machine's waiters, on each node. */
+  #keys = 0;
+  #bytes = 0;
   readonly #changeListener = new GuardedChanges(this, (thrown) => {
     if (thrown instanceof LocalFault) throw thrown;
     for (const { session } of [...this.#all.values()]) this.#server.failed(session, thrown);
@@ -74,6 +78,11 @@ export class BlockedReads implements KeyChanges {
   begin({ session, db, command }: Blocked, wait: LocalWait, writer: () => Reply): void {
     if (session.closing) return;
     if (session.inputHasEnded) return session.close();
+    const limits = waitingLimits(this.#server.engine.machine);
+    if (this.#keys + wait.keys.length > limits.keys || this.#bytes + command.length > limits.bytes)
+      return writer().error(tooManyWaitError(limits));
+    this.#keys += wait.keys.length;
+    this.#bytes += command.length;
     const read: BlockedRead = { session, db, command, wait, changed: new Set(), timer: undefined, end: undefined };
     this.#all.set(session.id, read);
     wait.keys.forEach((key, i) => {
@@ -113,6 +122,8 @@ export class BlockedReads implements KeyChanges {
   #forget(read: BlockedRead): void {
     const { db, session, timer, wait } = read;
     if (!this.#all.delete(session.id)) return;
+    this.#keys -= wait.keys.length;
+    this.#bytes -= read.command.length;
     timer?.cancel();
     this.#server.tracking.choose(session, false);
     this.#ready.delete(read);

@@ -14,7 +14,7 @@ import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'isOverOutputLimit' | 'log' | 'options' | 'pubsub' | 'replicas' | 'sessions' | 'stats' | 'tracking'
+  'ceiling' | 'isOverOutputLimit' | 'log' | 'options' | 'pubsub' | 'replicas' | 'sessions' | 'stats' | 'tracking'
 >;
 
 /** Initial limit of unsent bytes above which a connection's input waits. */
@@ -102,7 +102,7 @@ export class ClientMemory {
 
   /** Returns the length above which a reply is refused while it is written. */
   get replyBytesMax(): number {
-    return Math.min(this.roomBytes, REPLY_BYTES_MAX);
+    return Math.min(Math.max(this.bytesMax, REPLY_BYTES_MIN), REPLY_BYTES_MAX, this.#server.ceiling.ownReplyBytes);
   }
 
   /** Closes the clients that use most memory, as Redis does, until the limit holds. */

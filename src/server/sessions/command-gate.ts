@@ -15,6 +15,7 @@ import { sizeOf } from '../memory-gate.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
 import type { ConnectionAdmission } from './connection-admission.ts';
 import { startTls } from './link-encryption.ts';
+import { keptNamesError, mayKeepManyNames } from './kept-names.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
@@ -22,6 +23,7 @@ type Host = Pick<
   ServerHost,
   | 'accounts'
   | 'availability'
+  | 'ceiling'
   | 'checks'
   | 'divergence'
   | 'engine'
@@ -29,6 +31,7 @@ type Host = Pick<
   | 'memory'
   | 'options'
   | 'profiles'
+  | 'pubsub'
   | 'table'
   | 'topology'
 >;
@@ -58,6 +61,7 @@ export class CommandGate {
       this.#nodeRefusal(spec, args) ??
       (checks.all.length === 0 ? undefined : this.#checkRefusal(session, spec, args)) ??
       this.#server.engine.machine.role.refusalOf(spec) ??
+      (mayKeepManyNames(spec, args) ? keptNamesError(this.#server, session, spec, args) : undefined) ??
       (spec.class === 'read' ? undefined : this.#changeRefusal(session, spec, args))
     );
   }

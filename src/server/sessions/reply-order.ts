@@ -135,9 +135,12 @@ export class ReplyOrder {
 
   /** Must run before a reply begins and before output is sent. */
   writePushes(): void {
-    if (this.#pushes.length === 0) return;
-    this.#pushedBytes = 0;
-    for (const frame of this.#pushes.splice(0)) if (!this.#host.closing) this.#host.writer.raw(frame, 0, frame.length);
+    const { writer } = this.#host;
+    if (this.#pushes.length > 0) {
+      this.#pushedBytes = 0;
+      for (const frame of this.#pushes.splice(0)) if (!this.#host.closing) writer.raw(frame, 0, frame.length);
+    }
+    writer.beginReply();
   }
 
   /** So much waits that no command may be added. */

@@ -388,4 +388,14 @@ export const LOGS: readonly OldLog[] = [
       log.run('LPOP', 'tokens');
     },
   },
+  {
+    name: 'a client waits for many keys in a cluster with little memory',
+    pins: ['waitsIgnoreMemory'],
+    write(log) {
+      log.set([['script-bytes-max', 2 ** 20]]);
+      const bytes = resp(['BLPOP', ...Array.from({ length: 100_001 }, () => 'q'), 0]);
+      log.record('BLPOP on 100,001 keys', RecordKind.command, (builder) => builder.put(bytes, 0, bytes.length));
+      log.command(['RPUSH', 'q', 'a'], { session: 2 });
+    },
+  },
 ];
