@@ -303,6 +303,12 @@ export interface ServerHost extends ServerApi {
     watchedMaster(session: SessionApi): WatchedMaster;
   };
   readonly services: readonly Service[];
+  readonly gates: {
+    /** Returns the sessions that a gate holds, in order of arrival. */
+    heldBy(name: string): ReadonlySet<SessionView>;
+    /** Retries those sessions at the next flush. */
+    wake(name: string): void;
+  };
   readonly checks: ActiveList<CommandCheck>;
   readonly observers: ActiveList<ApplyObserver>;
   readonly catchUps: CatchUpsApi;

@@ -72,6 +72,7 @@ import { ClientMemory, OUTPUT_ALLOWANCE_BYTES } from './sessions/client-memory.t
 import { ClientPause } from './sessions/client-pause.ts';
 import { CommandGate } from './sessions/command-gate.ts';
 import { ConnectionAdmission } from './sessions/connection-admission.ts';
+import { Gates } from './sessions/gates.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { SessionMode } from './sessions/session-modes.ts';
@@ -136,6 +137,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   /** Set by `attach`. */
   services: readonly Service[] = [];
   readonly checks = new ActiveList<CommandCheck>();
+  readonly gates: Gates = new Gates(this);
   readonly observers = new ActiveList<ApplyObserver>();
   readonly availability: Availability;
   readonly turnAway: TurnAway = new TurnAway(this);
@@ -231,7 +233,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
     this.inputScheduler = new InputScheduler(
       options.clock,
-      (session) => this.guard(session, () => session.resume()),
+      (session) => this.guard(session, () => session.input.resume()),
       () => this.flush(),
     );
   }
@@ -610,7 +612,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#accessReports.review();
     for (const service of this.services) service.stateChanged?.();
     this.roles.stateChanged();
-    for (const session of this.sessions.values()) this.resumeSoon(session);
+    this.gates.wakeAll();
     this.flush();
   }
 
@@ -632,7 +634,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   }
 
   uncongested(): void {
-    for (const session of this.sessions.values()) this.resumeSoon(session);
+    this.gates.wake('log');
     this.flush();
   }
 
@@ -676,7 +678,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       this.#resuming = [];
       for (const session of resuming) {
         session.resuming = false;
-        this.guard(session, () => session.process());
+        this.guard(session, () => session.input.run());
       }
     }
     guarded(() => this.watching.monitors.send(), this.#faults.ofWatch);

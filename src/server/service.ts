@@ -15,8 +15,10 @@ import type { QueuedCommands } from './sessions/transaction.ts';
 
 /** Judges commands after their rights, before they run or enter the log. */
 export interface CommandCheck {
+  /** Name of the gate at which the check holds sessions (sessions/gate-list.ts). */
+  readonly gateName: string;
   refusal?(session: SessionView, spec: CommandSpec, args: Args): string | undefined;
-  /** Returns whether the command cannot run yet. The feature must resume its session later. */
+  /** Returns whether the command cannot run yet. The feature wakes the session, or the gate, later. */
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
 }
 

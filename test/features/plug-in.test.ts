@@ -41,7 +41,11 @@ function start({ apis, checks, engine, observers }: ServerHost): Service {
   const part = engine.machine.parts.get(TALLY);
   const seen = apis.add(SEEN, []);
   observers.add({ ran: ({ command }) => void seen.push(command!.name), recordEnded: () => undefined });
-  checks.add({ refusal: (_session, { name }) => (name === 'del' ? 'ERR not here' : undefined), stalls: () => false });
+  checks.add({
+    gateName: 'toy',
+    refusal: (_session, { name }) => (name === 'del' ? 'ERR not here' : undefined),
+    stalls: () => false,
+  });
   return {
     info: [
       {

@@ -18,7 +18,9 @@ const CORE = [
   ...['engine', 'machine/machine', 'machine/own-records'].map((name) => `engine/${name}`),
   ...['format/machine-snapshot', 'format/sidecar', 'restore/restore'].map((name) => `snapshots/${name}`),
   ...['apply-listener', 'eviction', 'expiry', 'host', 'server'].map((name) => `server/${name}`),
-  ...['command-gate', 'local-commands', 'session'].map((name) => `server/sessions/${name}`),
+  ...['command-gate', 'dispatcher', 'gate-list', 'local-commands', 'session', 'session-input'].map(
+    (name) => `server/sessions/${name}`,
+  ),
   ...['holdfast-metrics', 'info', 'info-source', 'metrics'].map((name) => `server/info/${name}`),
   ...['config-file', 'directives', 'relations'].map((name) => `server/config/${name}`),
   'node/node',

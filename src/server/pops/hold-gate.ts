@@ -11,6 +11,7 @@ import type { Deliveries } from './deliveries.ts';
 type Host = Pick<ServerHost, 'checks' | 'engine' | 'resumeSoon'>;
 
 export class HoldGate implements CommandCheck {
+  readonly gateName = 'pops';
   readonly #server: Host;
   readonly #deliveries: Deliveries;
   readonly #stalled = new Set<SessionView>();

@@ -48,6 +48,7 @@ export const leaderlessMsOf = (values: { readonly 'election-timeout-ms': number 
   Math.max(LEADERLESS_MS, LEADERLESS_ELECTIONS * values['election-timeout-ms']);
 
 export class Gaps implements CommandCheck {
+  readonly gateName = 'subscribe';
   readonly #server: Host;
   #connected: readonly number[] = [];
   #takeovers = 0;

@@ -44,6 +44,8 @@ export interface SessionView extends SessionApi, HasModes, Caller {
   readonly inputHasEnded: boolean;
   /** True while a command has postponed its reply. */
   readonly isDeferred: boolean;
+  /** Name of the gate that holds the next command. */
+  readonly heldBy: string | undefined;
   /** True if commands have arrived that have not run yet. */
   readonly hasUnrunInput: boolean;
   /** Bytes of replies not yet handed to the socket. */

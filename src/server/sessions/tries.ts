@@ -17,9 +17,9 @@ import { LINEARIZABLE } from './waiting-reads.ts';
 
 type Host = Pick<ServerHost, 'engine' | 'watching'>;
 
-/** Verdicts of `admit`, besides a time. */
+/** Verdicts on a write, besides a time. */
 export const TO_LOG = -1;
-export const STALLS = -2;
+const STALLS = -2;
 
 /** Longest wait that a try is worth. The more surely it passes, the more it may cost if it stops. */
 const Worth = { noTry: 0, noWait: 1, roundTrip: 2, ownWrites: 3 } as const;
@@ -51,14 +51,21 @@ export class Tries {
   /** Number of the last write in a row of scripts that were worth a try, but went to the log; and the row's length. */
   #rowEnd = 0;
   #rowWrites = 0;
+  /** Log time at which the last command that did not stall is tried, or TO_LOG. */
+  timeMs = TO_LOG;
 
   constructor(session: SessionView, server: Host) {
     this.#session = session;
     this.#server = server;
   }
 
-  /** Returns the log time at which the command is tried now, TO_LOG or STALLS. A stalled connection is resumed. */
-  admit(spec: CommandSpec, args: Args): number {
+  /** Returns whether the command must wait for its try. Otherwise `timeMs` has the verdict. */
+  stalls(spec: CommandSpec, args: Args): boolean {
+    this.timeMs = this.#admit(spec, args);
+    return this.timeMs === STALLS;
+  }
+
+  #admit(spec: CommandSpec, args: Args): number {
     const { order } = this.#session;
     if (!order.idle && spec.historyOf === undefined) return TO_LOG;
     const worth = this.#worthOf(spec, args);

@@ -75,6 +75,7 @@ interface Queue extends TurnKey {
 const nameOf = (db: number, key: Uint8Array): string => keyId(db, latin1Of(key));
 
 export class WatchTurns implements CommandCheck, WatchTurnsApi {
+  readonly gateName = 'watch';
   readonly #server: Host;
   readonly #queues = new Map<string, Queue>();
   /** Followers that get no turns, each with the monotonic time at which that ends. */

@@ -35,8 +35,8 @@ export const ORDER_BUGS: readonly SeededBug[] = [
   bug(
     'the admission of a read outlasts a change of the read level',
     STALE,
-    'src/server/sessions/session.ts',
-    'this.#reads.requireAdmission();\n    const before',
+    'src/server/sessions/dispatcher.ts',
+    'session.reads.requireAdmission();\n    const before',
     'const before',
   ),
   bug('a read ticket outlasts a command that blocks', STALE, READS, 'outdate(): void {', 'outdate(): void { return;'),

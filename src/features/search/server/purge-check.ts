@@ -15,6 +15,7 @@ import { TIMEOUT_MS_DEFAULT } from './request.ts';
 import type { OtherShards } from './shards.ts';
 
 export class PurgeCheck implements CommandCheck {
+  readonly gateName = 'purge';
   readonly #server: ServerHost;
   readonly #others: OtherShards;
   /** State of each session's stalled command: under way, done, or its error. */

@@ -60,6 +60,7 @@ const notStandby = (why: string): OperationalError =>
   new OperationalError('CONFIG', `this cluster has not become a standby, since ${why}`);
 
 export class StandbyServer implements CommandCheck, StandbyApi {
+  readonly gateName = 'standbys';
   readonly #server: Host;
   readonly source: StandbySource;
   readonly #jobs: readonly LeaderJobs[];

@@ -14,6 +14,7 @@ const COMMANDS_AHEAD_MIN = 4;
 const COMMANDS_AHEAD_MAX = 256;
 
 export class ReadFetches implements CommandCheck {
+  readonly gateName = 'tier';
   readonly #server: ServerHost;
   readonly #keys: ColdKeys;
   /** Sessions whose command has had its values fetched: false while it waits for that, or for room. */

@@ -28,6 +28,7 @@ const NOT_A_SHARD =
   'ERR this cluster does not serve as its shard, so it takes no change of users, functions or replicated settings';
 
 export class SlotGate implements CommandCheck {
+  readonly gateName = 'slots';
   readonly #server: Host;
   readonly #ownership: Ownership;
   readonly #shard: ShardOptions | undefined;

@@ -1,0 +1,97 @@
+// Lists every reason for which a connection's next command waits, in the order in which they are checked. A new reason
+// is one more entry here, or a feature's CommandCheck, and a row in the table of gates in docs/monitoring.md.
+import type { CommandSpec } from '../../commands/spec.ts';
+import type { Args } from '../../resp/args.ts';
+import type { ServerHost } from '../host.ts';
+import { isPublication, mayPublishFromLog } from './logged-messages.ts';
+import type { SessionView } from './session-view.ts';
+
+/** Points on a command's way at which gates stand, in order. Later ones are reached only by some commands. */
+export const STAGES = ['input', 'arrived', 'refused', 'accepted', 'session', 'write', 'try'] as const;
+export type Stage = (typeof STAGES)[number];
+
+/** Session with the parts that gates ask. */
+export interface GatedSession extends SessionView {
+  readonly input: { readonly isOutputFull: boolean; readonly isPostponed: boolean };
+  readonly reads: { stallsWrite(): boolean };
+  readonly runner: { stalls(spec: CommandSpec | undefined): boolean; awaitsCounts(): boolean };
+  readonly tries: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
+  readonly catchUp: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
+}
+
+/**
+ * Reason to wait. `stalls` may be asked again about the same command at any time, and must then begin nothing anew.
+ * Before the stage `accepted` the command may be unknown, or not decoded yet.
+ */
+export type GateDeclaration = { readonly name: string } & (
+  | {
+      readonly stage: 'input' | 'arrived' | 'refused';
+      readonly stalls: (session: GatedSession, spec: CommandSpec | undefined) => boolean;
+    }
+  | {
+      readonly stage: 'accepted' | 'session' | 'write' | 'try';
+      /** Returns false for commands that the gate never stalls, which then skip it. Asked once for each command. */
+      readonly concerns?: (spec: CommandSpec) => boolean;
+      readonly stalls: (session: GatedSession, spec: CommandSpec, args: Args) => boolean;
+    }
+);
+
+export type GateHost = Pick<ServerHost, 'access' | 'accounts' | 'checks' | 'engine' | 'memory' | 'pause' | 'sessions'>;
+
+const isExec = (spec: CommandSpec): boolean => spec.name === 'exec';
+
+export const gateList = (server: GateHost): readonly GateDeclaration[] => [
+  { name: 'command', stage: 'input', stalls: (session) => session.isDeferred },
+  { name: 'output', stage: 'input', stalls: (session) => session.input.isOutputFull },
+  { name: 'turn', stage: 'input', stalls: (session) => session.input.isPostponed },
+  { name: 'replies', stage: 'arrived', stalls: (session, spec) => session.order.isFull || session.runner.stalls(spec) },
+  { name: 'users', stage: 'refused', stalls: (session) => session.usersRefresh?.isOver === false },
+  { name: 'pause', stage: 'accepted', stalls: (session, spec, args) => server.pause.stalls(session, spec, args) },
+  {
+    name: 'publish',
+    stage: 'accepted',
+    concerns: (spec) => isExec(spec) || spec.reach === 'script' || spec.group === 'pubsub',
+    stalls: ({ order, transaction }, spec, args) =>
+      order.isPublishing && mayPublishFromLog(spec, args, transaction, server.engine.machine.scripting),
+  },
+  { name: 'members', stage: 'accepted', concerns: isExec, stalls: (session) => session.runner.awaitsCounts() },
+  {
+    name: 'members',
+    stage: 'accepted',
+    concerns: (spec) => spec.asksAccess === true || isExec(spec),
+    stalls: (session, spec, args) => server.access.stalls(session, spec, args),
+  },
+  ...server.checks.all.map((check): GateDeclaration => ({
+    name: check.gateName,
+    stage: 'accepted',
+    stalls: (session, spec, args) => check.stalls(session, spec, args),
+  })),
+  {
+    name: 'memory',
+    stage: 'accepted',
+    concerns: (spec) => spec.class !== 'read',
+    stalls: (session, spec, args) => server.memory.stalls(session, spec, args),
+  },
+  {
+    name: 'login',
+    stage: 'accepted',
+    concerns: (spec) => spec.logsIn === true,
+    stalls: (session, _spec, args) => server.accounts.stalls(session, args),
+  },
+  // A publication might not leave this node any more. Its client sends it again once the connection has ended.
+  { name: 'stop', stage: 'session', concerns: isPublication, stalls: () => server.engine.gracefulStop.refusesWrites },
+  { name: 'catch-up', stage: 'session', stalls: (session, spec, args) => session.catchUp?.stalls(spec, args) === true },
+  {
+    name: 'replies',
+    stage: 'session',
+    concerns: (spec) => spec.ahead !== true && spec.inTurn !== true,
+    stalls: (session) => !session.order.idle,
+  },
+  { name: 'reads', stage: 'write', stalls: (session) => session.reads.stallsWrite() },
+  {
+    name: 'log',
+    stage: 'write',
+    stalls: ({ id, order }) => server.sessions.stalledWriters.stalls(server.engine, id, order.pendingWrites),
+  },
+  { name: 'try', stage: 'try', stalls: (session, spec, args) => session.tries?.stalls(spec, args) === true },
+];
