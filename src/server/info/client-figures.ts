@@ -1,27 +1,28 @@
-// Counts this node's clients by what they do, for INFO clients. All is found when INFO asks, so commands pay nothing.
+// Gathers the figures of this node's clients for INFO. Most come from counters. The others need a census of all
+// connections, which Redis also takes only in its cron.
+//
+// What must hold: INFO costs no more among many connections than among few, since ioredis sends it on every connection.
 import { keyId } from '../../base/key-id.ts';
 import type { ServerHost } from '../host.ts';
+import { memoryOf } from '../sessions/client-info.ts';
+import type { ClientCensus } from './client-counts.ts';
 
-export interface InfoClients {
+export interface InfoClients extends Omit<ClientCensus, 'takenMs' | 'bytes'> {
   readonly connected: number;
   readonly maxClients: number;
-  /** Largest buffers of the open connections. */
-  readonly maxInputBuffer: number;
-  readonly maxOutputBuffer: number;
   readonly blocked: number;
   readonly subscribed: number;
   readonly watching: number;
-  /** Clients that have sent something within ACTIVE_MS. */
-  readonly active: number;
   readonly watchedKeys: number;
-  readonly blockingKeys: number;
-  /** Keys whose deletion ends a wait (XREADGROUP). */
-  readonly groupBlockingKeys: number;
 }
 
+/** Time since its last input for which a client counts as active. */
 const ACTIVE_MS = 512;
 /** Most keys that one count compares. Further ones count as distinct, so that INFO stays quick. */
 const COMPARED_KEYS_MAX = 10_000;
+/** Most connections and waiters of which each INFO takes a census. Among more, a census serves for CENSUS_MS. */
+const FRESH_CENSUS_MAX = 128;
+const CENSUS_MS = 100;
 
 /** Counts the distinct keys in several lists. */
 class KeyCount {
@@ -43,7 +44,7 @@ class KeyCount {
   }
 }
 
-function blockingKeysOf({ blocked, engine }: ServerHost): Pick<InfoClients, 'blockingKeys' | 'groupBlockingKeys'> {
+function blockingKeysOf({ blocked, engine }: ServerHost): Pick<ClientCensus, 'blockingKeys' | 'groupBlockingKeys'> {
   const all = new KeyCount();
   const ofGroups = new KeyCount();
   const { byKey } = blocked.reads;
@@ -57,26 +58,39 @@ function blockingKeysOf({ blocked, engine }: ServerHost): Pick<InfoClients, 'blo
   return { blockingKeys: all.count, groupBlockingKeys: ofGroups.count };
 }
 
-export function clientsOf(server: ServerHost): InfoClients {
-  const sessions = [...server.sessions.values()];
-  const clients = sessions.map(({ info }) => info);
+function takeCensus(server: ServerHost, nowMs: number): ClientCensus {
+  const census = { takenMs: nowMs, maxInputBuffer: 0, maxOutputBuffer: 0, bytes: 0, active: 0 };
+  const { runningSession } = server.local;
+  for (const session of server.sessions.values()) {
+    const { decoder, socket } = session;
+    // The running command still counts as buffered, as in Redis.
+    const runningBytes = session === runningSession ? decoder.commandEnd - decoder.commandStart : 0;
+    census.maxInputBuffer = Math.max(census.maxInputBuffer, decoder.bufferedBytes + runningBytes);
+    census.maxOutputBuffer = Math.max(census.maxOutputBuffer, session.unsentBytes + socket.bufferedBytes);
+    census.bytes += memoryOf(session, server);
+    if (session.traffic.reads > 0 && nowMs - session.lastActiveMs < ACTIVE_MS) census.active++;
+  }
+  return { ...census, ...blockingKeysOf(server) };
+}
+
+/** Returns a new census, or among many connections a recent one. */
+export function censusOf(server: ServerHost): ClientCensus {
+  const { clients } = server.stats;
   const nowMs = server.monotonicMs();
-  const watched = new KeyCount();
-  for (const { transaction } of sessions) watched.add(transaction.watchedCount, () => transaction.watchedNames);
+  const areFew = server.sessions.size + server.engine.machine.waiters.size <= FRESH_CENSUS_MAX;
+  if (clients.census === undefined || areFew || nowMs - clients.census.takenMs >= CENSUS_MS)
+    clients.census = takeCensus(server, nowMs);
+  return clients.census;
+}
+
+export function clientsOf(server: ServerHost, census: ClientCensus): InfoClients {
   return {
-    connected: sessions.length,
+    connected: server.sessions.size,
     maxClients: server.options.config.values.maxclients,
-    maxInputBuffer: clients.reduce((most, client) => Math.max(most, client.queryBufferBytes), 0),
-    maxOutputBuffer: clients.reduce(
-      (most, client) => Math.max(most, client.outputBufferBytes + client.outputListBytes),
-      0,
-    ),
     blocked: server.blocked.size + server.pause.size,
-    subscribed: clients.filter(({ type }) => type === 'pubsub').length,
-    watching: clients.filter(({ watch }) => watch > 0).length,
-    active: sessions.filter(({ lastActiveMs, traffic }) => traffic.reads > 0 && nowMs - lastActiveMs < ACTIVE_MS)
-      .length,
-    watchedKeys: watched.count,
-    ...blockingKeysOf(server),
+    subscribed: server.pubsub.local.clients,
+    watching: server.stats.clients.watching,
+    watchedKeys: server.stats.clients.watchedKeys,
+    ...census,
   };
 }

@@ -12,7 +12,8 @@ import { clientPortOf } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import type { InfoPart } from '../service.ts';
 import type { SnapshotInfo } from '../snapshots.ts';
-import { clientsOf, type InfoClients } from './client-figures.ts';
+import type { ClientCensus } from './client-counts.ts';
+import { censusOf, clientsOf, type InfoClients } from './client-figures.ts';
 import type { MemberHealth } from './member-health.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 import type { EventCounts, SlowCalls, ThreadTraffic } from './stats.ts';
@@ -268,66 +269,133 @@ export interface InfoWriteStep {
   readonly share: number;
 }
 
-/** Gathers the figures. `session`: the client that asks; undefined for metrics. */
-export function infoSource(server: ServerHost, session?: SessionApi): InfoSource {
-  const { options, engine, stats } = server;
+/** Gathers each group of figures when it is first read, so a source must be used at once. */
+class NodeFigures implements InfoSource {
+  readonly #host: ServerHost;
+  readonly #mode: ServerMode;
+  readonly sentinel: WatchedMaster | undefined;
+  readonly features: readonly InfoPart[];
+  #ownFacts: ProcessFacts | undefined;
+  #ownCensus: ClientCensus | undefined;
+  #server: InfoServer | undefined;
+  #memory: InfoMemory | undefined;
+  #stats: InfoStats | undefined;
+  #raft: InfoRaft | undefined;
+  #commands: readonly InfoCommandStat[] | undefined;
+  #databases: readonly InfoDatabase[] | undefined;
+
+  constructor(host: ServerHost, session: SessionApi | undefined) {
+    this.#host = host;
+    this.#mode = host.roles.modeOf(session);
+    this.sentinel =
+      session !== undefined && this.#mode === 'sentinel' ? host.topology.watchedMaster(session) : undefined;
+    this.features = host.services.flatMap(({ info = [] }) => info);
+  }
+
+  get #facts(): ProcessFacts {
+    return (this.#ownFacts ??= this.#host.options.process());
+  }
+
+  get #census(): ClientCensus {
+    return (this.#ownCensus ??= censusOf(this.#host));
+  }
+
+  get server(): InfoServer {
+    return (this.#server ??= serverOf(this.#host, this.#facts, this.#mode));
+  }
+
+  get clients(): InfoClients {
+    return clientsOf(this.#host, this.#census);
+  }
+
+  get memory(): InfoMemory {
+    return (this.#memory ??= memoryOf(this.#host, this.#facts, this.#census));
+  }
+
+  get persistence(): InfoPersistence {
+    const host = this.#host;
+    return {
+      loading: isLoading(host),
+      logWritable: host.engine.logFailure === undefined,
+      snapshots: host.snapshots.info(),
+      log: logOf(host),
+    };
+  }
+
+  get threads(): readonly InfoThread[] {
+    return threadsOf(this.#host);
+  }
+
+  get stats(): InfoStats {
+    return (this.#stats ??= statsOf(this.#host));
+  }
+
+  get cpu(): InfoCpu {
+    return { systemSeconds: this.#facts.systemCpuSeconds, userSeconds: this.#facts.userCpuSeconds };
+  }
+
+  get raft(): InfoRaft {
+    return (this.#raft ??= raftOf(this.#host));
+  }
+
+  get replicas(): readonly StockReplica[] {
+    return this.#host.replicas.connected;
+  }
+
+  get errors(): ReadonlyMap<string, number> {
+    return this.#host.stats.errorCodes;
+  }
+
+  get commands(): readonly InfoCommandStat[] {
+    return (this.#commands ??= commandsOf(this.#host));
+  }
+
+  get databases(): readonly InfoDatabase[] {
+    return (this.#databases ??= databasesOf(this.#host));
+  }
+
+  get writes(): readonly InfoWriteStep[] {
+    return this.#host.engine.timings.figures();
+  }
+}
+
+/** `session`: the client that asks; undefined for metrics. */
+export const infoSource = (server: ServerHost, session?: SessionApi): InfoSource => new NodeFigures(server, session);
+
+function serverOf(server: ServerHost, facts: ProcessFacts, mode: ServerMode): InfoServer {
+  const { options, engine } = server;
   const { values } = options.config;
-  const facts = options.process();
-  const mode = server.roles.modeOf(session);
-  const asksSentinel = session !== undefined && mode === 'sentinel';
   return {
-    server: {
-      mode,
-      isMaster: server.roles.isMaster,
-      modules: server.modules,
-      clusterEnabled: server.topology.clusterEnabled,
-      ioThreads: values['io-threads'],
-      listeners: { bind: values.bind, port: values.port, tlsPort: values['tls-port'], unixPath: values.unixsocket },
-      hasRedis8Forms: hasRedis8Forms(engine.machine.settings),
-      holdfastVersion: options.version,
-      os: facts.os,
-      archBits: 64,
-      processId: facts.pid,
-      runId: options.runId,
-      tcpPort: asksSentinel ? values['sentinel-port'] : clientPortOf(values),
-      tls: options.tls?.(),
-      wallMs: options.clock.wallMs(),
-      uptimeMs: options.clock.wallMs() - server.startedAtMs,
-      hz: values.hz,
-      executable: facts.executable,
-      configFile: options.config.file,
-      zone: values['availability-zone'],
-      nodeVersion: facts.nodeVersion,
-      droppedLogLines: facts.droppedLogLines,
-    },
-    clients: clientsOf(server),
-    threads: threadsOf(server),
-    memory: memoryOf(server, facts),
-    persistence: {
-      loading: isLoading(server),
-      logWritable: engine.logFailure === undefined,
-      snapshots: server.snapshots.info(),
-      log: logOf(server),
-    },
-    stats: statsOf(server),
-    cpu: { systemSeconds: facts.systemCpuSeconds, userSeconds: facts.userCpuSeconds },
-    raft: raftOf(server),
-    sentinel: asksSentinel ? server.topology.watchedMaster(session) : undefined,
-    replicas: server.replicas.connected,
-    errors: stats.errorCodes,
-    commands: commandsOf(server),
-    writes: server.engine.timings.figures(),
-    databases: databasesOf(server),
-    features: server.services.flatMap(({ info = [] }) => info),
+    mode,
+    isMaster: server.roles.isMaster,
+    modules: server.modules,
+    clusterEnabled: server.topology.clusterEnabled,
+    ioThreads: values['io-threads'],
+    listeners: { bind: values.bind, port: values.port, tlsPort: values['tls-port'], unixPath: values.unixsocket },
+    hasRedis8Forms: hasRedis8Forms(engine.machine.settings),
+    holdfastVersion: options.version,
+    os: facts.os,
+    archBits: 64,
+    processId: facts.pid,
+    runId: options.runId,
+    tcpPort: mode === 'sentinel' ? values['sentinel-port'] : clientPortOf(values),
+    tls: options.tls?.(),
+    wallMs: options.clock.wallMs(),
+    uptimeMs: options.clock.wallMs() - server.startedAtMs,
+    hz: values.hz,
+    executable: facts.executable,
+    configFile: options.config.file,
+    zone: values['availability-zone'],
+    nodeVersion: facts.nodeVersion,
+    droppedLogLines: facts.droppedLogLines,
   };
 }
 
-function threadsOf({ options, sessions, stats }: ServerHost): InfoThread[] {
-  const owners = Array.from(sessions.values(), ({ socket }) => socket.ioThread ?? 0);
+function threadsOf({ options, stats }: ServerHost): InfoThread[] {
   const count = options.config.values['io-threads'];
   return Array.from({ length: count === 1 ? 1 : 1 + count }, (_, number) => ({
     ...stats.ofThread(number),
-    clients: owners.filter((owner) => owner === number).length,
+    clients: stats.clients.ofThread(number),
   }));
 }
 
@@ -340,13 +408,11 @@ function logOf({ group, snapshots }: ServerHost): InfoPersistence['log'] {
   return { bytes, bytesMax, isFull, waitsFor, entriesBehind: heldEntries, bytesBehind: heldBytes };
 }
 
-export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
-  const { options, engine, sessions } = server;
+export function memoryOf(server: ServerHost, facts: ProcessFacts, census = censusOf(server)): InfoMemory {
+  const { options, engine } = server;
   const { scripts, libraries } = engine.machine.scripting;
   const keyspace = engine.machine.bootstrapped ? engine.machine.keyspace : undefined;
   const usedBytes = (keyspace?.usedBytes ?? 0) + engine.derivedBytes - engine.vacantBytes;
-  let clientBytes = 0;
-  for (const session of sessions.values()) clientBytes += session.info.totalBytes;
   return {
     usedBytes,
     allocatedBytes: usedBytes - (keyspace === undefined ? 0 : keyspace.usedBytes - keyspace.residentBytes),
@@ -364,7 +430,7 @@ export function memoryOf(server: ServerHost, facts: ProcessFacts): InfoMemory {
     lowestCeiling: server.ceiling.lowest,
     usualCeilingBytes: server.ceiling.lowestUsualBytes,
     scriptCeilingBytes: engine.machine.settings['script-bytes-ceiling'],
-    clientBytes,
+    clientBytes: census.bytes,
     logBufferBytes: engine.unappliedBytes(),
     scriptBytes: scripts.bytes,
     libraryBytes: libraries.bytes,

@@ -1,5 +1,6 @@
 // Counters for INFO, for this node only. CONFIG RESETSTAT resets them.
 import type { CommandDeclaration } from '../../commands/declaration.ts';
+import { ClientCounts } from './client-counts.ts';
 import { CrossSlotCounts } from './cross-slot.ts';
 import { RequestHistogram, type RequestLatency } from './request-latency.ts';
 
@@ -168,6 +169,7 @@ export class Stats {
   #lastStat: CommandStat | undefined;
   events = new EventCounts();
   readonly #byThread = new Map<number, ThreadTraffic>();
+  readonly clients = new ClientCounts();
   readonly crossSlot = new CrossSlotCounts();
   readonly requests: RequestLatency = { read: new RequestHistogram(), write: new RequestHistogram() };
   readonly commandRate = new Rate();

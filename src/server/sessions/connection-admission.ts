@@ -87,6 +87,7 @@ export class ConnectionAdmission {
 
   /** Counts an admitted connection, before the server adds it to its sessions. */
   entering(session: SessionView): void {
+    this.#server.stats.clients.add(session.socket.ioThread ?? 0, 1);
     if (this.#hasRoom) {
       this.#server.stats.connections++;
       return;
@@ -96,6 +97,7 @@ export class ConnectionAdmission {
   }
 
   left(session: SessionView): void {
+    this.#server.stats.clients.add(session.socket.ioThread ?? 0, -1);
     this.#guests.delete(session);
     this.#snapshotters.delete(session);
   }

@@ -75,7 +75,7 @@ export class TransactionRunner {
 
   /** Watches the keys from argument `first` on. `reply` is valid only if this command is next. */
   watch(first: number, reply: Reply, silent: boolean): void {
-    const { local } = this.#server;
+    const { local, stats } = this.#server;
     const { transaction, db } = this.#session;
     const args = local.runningArgs;
     const names: { db: number; key: Uint8Array }[] = [];
@@ -84,7 +84,7 @@ export class TransactionRunner {
     const attempt = (to: Reply, timeMs: number): boolean => {
       if (local.meetsExpired(names, timeMs)) return true;
       this.#watching--;
-      for (const { key } of names) transaction.watch(db, key, this.#openWatch);
+      for (const { key } of names) transaction.watch(db, key, this.#openWatch, stats.clients);
       to.ok();
       return false;
     };

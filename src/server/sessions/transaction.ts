@@ -15,6 +15,7 @@ import type { Watch } from '../../engine/machine/watch-table.ts';
 import { Args } from '../../resp/args.ts';
 import { commandFrame } from '../../resp/frame.ts';
 import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
+import type { ClientCounts } from '../info/client-counts.ts';
 import type { QueuedCounts } from './queued-counts.ts';
 
 /** Queued commands that EXEC has taken. */
@@ -97,6 +98,8 @@ export class Transaction {
   #watch: Watch | undefined;
   /** Watched keys as "number:key", to recognize a repeated WATCH. */
   readonly #watchedNames = new Set<string>();
+  /** Counts of the node that include the watched keys; undefined while there are none. */
+  #countedIn: ClientCounts | undefined;
   watchedBytes = 0;
 
   /** Returns whether a queued command may need more memory: EXEC is then refused if memory is short. */
@@ -121,10 +124,6 @@ export class Transaction {
   /** Queued commands, as consecutive RESP multibulks. */
   get queuedBytes(): Uint8Array {
     return this.#queued.subarray(0, this.bytes);
-  }
-
-  get watchedNames(): ReadonlySet<string> {
-    return this.#watchedNames;
   }
 
   get watchedCount(): number {
@@ -210,9 +209,11 @@ export class Transaction {
     return queries;
   }
 
-  watch(db: number, key: Uint8Array, open: () => Watch): void {
+  watch(db: number, key: Uint8Array, open: () => Watch, counts: ClientCounts): void {
     const name = keyId(db, latin1Of(key));
     if (this.#watchedNames.has(name)) return;
+    counts.watched(name, this.#watchedNames.size === 0);
+    this.#countedIn = counts;
     this.#watchedNames.add(name);
     this.watchedBytes += WATCHED_KEY_BYTES + 2 * key.length;
     (this.#watch ??= open()).add(db, key);
@@ -222,6 +223,8 @@ export class Transaction {
     this.slot = NO_SLOT;
     this.#watch?.release();
     this.#watch = undefined;
+    this.#countedIn?.unwatched(this.#watchedNames);
+    this.#countedIn = undefined;
     this.#watchedNames.clear();
     this.watchedBytes = 0;
   }

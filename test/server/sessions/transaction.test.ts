@@ -5,6 +5,7 @@ import { PayloadReader, RecordBuilder, RecordKind } from '../../../src/engine/ma
 import { DEFINITION } from '../../../src/features/all.ts';
 import { Args } from '../../../src/resp/args.ts';
 import { parseRequestInto } from '../../../src/resp/multibulk.ts';
+import { ClientCounts } from '../../../src/server/info/client-counts.ts';
 import { Transaction } from '../../../src/server/sessions/transaction.ts';
 import { ManualNode, resp } from '../manual-node.ts';
 
@@ -13,7 +14,7 @@ test('payloadBytes is what fill writes, and a key that is watched twice is there
   const transaction = new Transaction();
   const key = Buffer.from('key');
   const { watches } = ManualNode.leader().machine;
-  for (const db of [0, 0, 1]) transaction.watch(db, key, () => watches.table.open());
+  for (const db of [0, 0, 1]) transaction.watch(db, key, () => watches.table.open(), new ClientCounts());
   transaction.begin();
   const commands = Array.from({ length: 300 }, (_, n) => resp(['SET', `k${n}`, 'v'.repeat(n)]));
   for (const command of commands) {
