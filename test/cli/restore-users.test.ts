@@ -87,8 +87,8 @@ test.each([
   const { users, stamps, accepted, rulesOf } = await restored();
   expect(users.setNames).toEqual(['app', 'default', 'intruder', 'rotated']);
   expect(rulesOf('app')).toBe(hashed('on >app ~app:* resetchannels -@all +@read +set -del'));
-  expect(rulesOf('intruder')).toBe(hashed('off >evil ~* resetchannels +@all'));
-  expect(rulesOf('rotated')).toBe(hashed(`off >next ${RIGHTS}`));
+  expect(rulesOf('intruder')).toBe('off ~* resetchannels +@all');
+  expect(rulesOf('rotated')).toBe(`off ${RIGHTS}`);
   expect(accepted('default', 'first', 'evil')).toEqual(['first']);
   expect(output).toContain(`read up to this entry {"cluster":"c","entry":${log.lastIndex},`);
   for (const change of [
@@ -154,6 +154,14 @@ test.each([
   const node = path.join(dir, 'new', 'n1');
   init(undefined, ['--dir', node, '--node-id', 'n1', '--port', '7001'], false);
   expect(readIdentity(node).bootstrap['guardsDefault']).toBe(true);
+});
+
+test('a user gets no password, and no nopass, that was set after the moment', async () => {
+  const later = ['default >evil', 'open >evil', 'made on nopass'].map((rules) => `ACL SETUSER ${rules}`);
+  const first = running('ACL SETUSER default nopass', 'ACL SETUSER open on nopass');
+  const { accepted, rulesOf } = await (await backup(running(...later), 3, first)).restored();
+  expect(accepted('default', 'evil', 'any')).toEqual([]);
+  expect(['open', 'made'].map(rulesOf)).toEqual(['off resetchannels -@all', 'off resetchannels -@all']);
 });
 
 test('files cannot seed a user again that was created and deleted after the moment', async () => {

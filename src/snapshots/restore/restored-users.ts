@@ -4,6 +4,7 @@
 // What must hold:
 // - No login or right works that did not work at the end.
 // - None works that did not work at the moment, except a password that the operator knows.
+// - No user has a password that was set after the moment, with the same exception. That holds for a user that is off too.
 // - Shards agree on the result: of two versions of a user, the one that rests on the later change wins.
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -87,7 +88,7 @@ export function restoredUsers(
     if (name === DEFAULT_USER && now!.isOn && !hasLogin(now!) && hadLogin())
       logger.warn(
         {},
-        "the user default gets no password: its old one is revoked, and its new one may be an intruder's. Restore again with the present password in requirepass or --password-file, or run holdfast rescue",
+        "the user default gets no password: its old one is revoked, and its new one may be an intruder's. A requirepass that has changed since a node's last start gives it one, so change that and restart a node if none has. Or run holdfast rescue",
       );
     const rules = result?.text();
     // A running shard, which a restored one may join, must keep the version from which this one is narrowed.
@@ -156,16 +157,14 @@ class Narrowing {
     const [a, b] = [this.inForce(name, earlier), this.inForce(name, later)];
     if (b === undefined) return undefined;
     const state = b.copy();
+    state.needsNoPassword &&= a?.needsNoPassword === true;
+    state.passwords = b.passwords.filter((hash) => a?.passwords.includes(hash) === true || this.#known.has(hash));
     if (a === undefined) return storable(Object.assign(state, { isOn: false }));
     state.isOn &&= a.isOn;
-    state.needsNoPassword &&= a.needsNoPassword;
     if (b.needsNoPassword) state.passwords = a.passwords;
-    else if (!a.needsNoPassword)
-      state.passwords = b.passwords.filter((hash) => a.passwords.includes(hash) || this.#known.has(hash));
-    // The operator turns such a user on, as a new one, and need not know its password. The default user stays on,
-    // since the nodes' own processes and a new requirepass need that.
-    if (name !== DEFAULT_USER && a.passwords.length > 0 && state.passwords.length === 0 && b.passwords.length > 0)
-      Object.assign(state, { isOn: false, passwords: b.passwords });
+    // The operator turns such a user on, as a new one. The default user stays on, since the nodes' own processes and a
+    // new requirepass need that.
+    if (name !== DEFAULT_USER && hasLogin(a) && hasLogin(b) && !hasLogin(state)) state.isOn = false;
     state.selectors = commonSelectors(a.selectors, b.selectors, this.#names);
     return storable(state);
   }
