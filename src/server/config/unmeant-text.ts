@@ -14,10 +14,13 @@ const VARIABLES = [
 
 export const CURLY_QUOTE = /^[“”„‘’‚«»‹›]/;
 
-/** `literally`: how to write such a text if it is meant. The reason never shows the text, which may be a secret. */
-function reasonOf(text: string, isQuoted: boolean, literally: string): string | undefined {
+/**
+ * Returns a reason that never shows the text, which may be a secret. `literally`: how to write such a text if it is
+ * meant; `escapes`: what a variable needs besides.
+ */
+function reasonOf(text: string, isQuoted: boolean, literally: string, escapes = ''): string | undefined {
   if (VARIABLES.some((form) => form.test(text)))
-    return `the value has a variable that nothing has replaced: write the value itself. If you mean this very text, ${literally}`;
+    return `the value has a variable that nothing has replaced: write the value itself. If you mean this very text, ${literally}${escapes}`;
   if (!isQuoted && CURLY_QUOTE.test(text))
     return `the value begins with a curly quote: use straight quotes, or none. If you mean this very text, ${literally}`;
   return undefined;
@@ -28,8 +31,8 @@ export function unmeantInFile(written: string, isUserRule = false): string | und
   const isQuoted = /^["']/.test(written);
   const inner = isQuoted ? written.slice(1, -1) : written;
   const text = written.startsWith('"') ? inner.replace(/\\[^]/g, ' ') : inner;
-  const literally = 'put it in straight double quotes, with \\ before each $ and {';
-  return reasonOf(isUserRule ? text.replace(/^[><~&]/, '') : text, isQuoted, literally);
+  const [literally, escapes] = ['put it in straight double quotes', ', with \\ before each $ and {'];
+  return reasonOf(isUserRule ? text.replace(/^[><~&]/, '') : text, isQuoted, literally, escapes);
 }
 
 /** Judges an argument from the environment or the command line, which have no escapes. */

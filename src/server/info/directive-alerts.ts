@@ -144,6 +144,8 @@ export class DirectiveAlerts {
 }
 
 function adviceOn(name: DirectiveName): string {
+  if (name === 'requirepass')
+    return 'Run CONFIG SET requirepass on any one member, which sets it on all, and put that password into their configuration files';
   if (name === 'tls-port' || name === 'memcached-port') return 'Keep it equally far from the client port on each';
   if (name === 'object-store-key-file') return 'Give each the same keys, and restart those that you change';
   const { runtime, scope } = directive(name);

@@ -153,7 +153,9 @@ function compared(...directives: readonly string[]): { texts: string[]; sent: st
       sent += Buffer.from(message.payload).toString();
       nodes[message.to - 1]!.server.fromEngine(place + 1, message.payload);
     }
-  return { texts: alerts!.filter(({ name }) => name === 'passwords-differ').map(({ text }) => text), sent };
+  const found = alerts!.filter(({ name }) => name === 'passwords-differ');
+  for (const { advice } of found) expect(advice).toMatch(/CONFIG SET requirepass on any one member/);
+  return { texts: found.map(({ text }) => text), sent };
 }
 
 test('members with different passwords are an alert, and send only HMACs', () => {

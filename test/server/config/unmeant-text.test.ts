@@ -87,6 +87,11 @@ test('the environment and the command line are refused too, but not the file of 
   expect(fromVariables({ HOLDFAST_REQUIREPASS_FILE: '/pw' }, { '/pw': '${X}' }).values.requirepass).toBe('${X}');
 });
 
+test('only the reason for a variable speaks of escapes', () => {
+  expect(() => fromFile('requirepass “pw”')).toThrow(/straight double quotes$/);
+  expect(() => fromFile('requirepass ${PW}')).toThrow(/before each \$ and \{$/);
+});
+
 test('an aclfile is refused for such a password, but may have any pattern that ACL SAVE writes', () => {
   expect(() => fromAclFile('user app on >${PASSWORD}')).toThrow(`/users:1: ${VARIABLE}`);
   expect(() => fromAclFile('user app on >“pw”')).toThrow(`/users:1: ${CURLY}`);
