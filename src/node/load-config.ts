@@ -10,7 +10,7 @@ import { recoveryOrderOf } from './recovery-order.ts';
 
 /** Returns whether the aclfile is missing on a node whose cluster has users. It then starts, and raises an alert. */
 const mayLack = (files: ConfigFiles, dir: string, thrown: unknown): boolean =>
-  errorText(thrown).includes('ENOENT') && files.names(dir).includes(LOGINS_FILE);
+  (thrown as NodeJS.ErrnoException).code === 'ENOENT' && files.names(dir).includes(LOGINS_FILE);
 
 /** Throws OperationalError CONFIG with all mistakes, one a line. */
 export function loadConfig(files: ConfigFiles, file: string | undefined, args: readonly string[]): LoadedConfig {

@@ -39,15 +39,18 @@ export function newDirectoryOf(loaded: LoadedConfig, foundedIn: readonly string[
     nodeName: self.name,
     nodeId: self.id,
     members: storedMembers(members),
-    bootstrap: {
-      ...(restored?.protection && { protection: restored.protection }),
-      ...(restored?.guardsDefault === true && { guardsDefault: true }),
-    },
+    bootstrap: guardsOf(restored),
     ...(restored === undefined
       ? {}
       : { logBase: { index: restored.index, term: restored.term, timeMs: restored.timeMs } }),
   };
 }
+
+/** Returns what a directory's `bootstrap` keeps of the backup that its cluster begins with. */
+export const guardsOf = (backup?: Pick<RestoreMeta, 'guardsDefault' | 'protection'>): DataDirInit['bootstrap'] => ({
+  ...(backup?.protection && { protection: backup.protection }),
+  ...(backup?.guardsDefault === true && { guardsDefault: true }),
+});
 
 /** Returns the snapshot that the new cluster continues from, if `holdfast restore` made this directory. */
 export function restoredMeta(dir: string, configured: string): RestoreMeta | undefined {

@@ -14,7 +14,8 @@ export class MemoryFiles implements ConfigFiles {
 
   read(path: string): Uint8Array {
     const text = this.contents.get(path);
-    if (text === undefined) throw new Error(`ENOENT: no such file or directory, open '${path}'`);
+    if (text === undefined)
+      throw Object.assign(new Error(`ENOENT: no such file or directory, open '${path}'`), { code: 'ENOENT' });
     return Buffer.from(text as string);
   }
 

@@ -10,7 +10,6 @@ import { type DataDirIdentity, readIdentity } from '../../log/disk/identity-file
 import { type Fate, fateAtStart, fateByPeers, type OwnDirectory } from '../../log/founding/own-directory.ts';
 import { inquire } from '../../log/peers/inquiries.ts';
 import type { LoadedConfig } from '../../server/config/config-file.ts';
-import type { ConfigValues } from '../../server/config/directives.ts';
 import { finished } from '../../snapshots/restore/promised-jobs.ts';
 import { membersOf } from '../cluster-layout.ts';
 import type { NodeTls } from '../node-tls.ts';
@@ -22,9 +21,7 @@ import { WaitingPorts } from './waiting-ports.ts';
 const ANSWER_MS_MAX = 1000;
 const ASK_AGAIN_MS = 3000;
 
-export interface Surroundings extends Pick<LoadedConfig, 'ignoredValues'> {
-  readonly loaded: LoadedConfig;
-  readonly values: ConfigValues;
+export interface Surroundings extends LoadedConfig {
   readonly dir: string;
   readonly tls: NodeTls | undefined;
   readonly logger: Logger;

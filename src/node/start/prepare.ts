@@ -34,7 +34,7 @@ import { encodeRestoreMeta, RestoreFile } from '../../snapshots/format/restore-f
 import { labelOf, type Member, membersOf, storedMembers } from '../cluster-layout.ts';
 import { logIgnored } from '../config-files.ts';
 import { loggerOptionsOf } from '../consensus-start.ts';
-import { restoredMembers, restoredMeta } from '../new-directory.ts';
+import { guardsOf, restoredMembers, restoredMeta } from '../new-directory.ts';
 import type { NodeTls } from '../node-tls.ts';
 import { lacksSecret, SECRET_NEEDED } from '../own-secret.ts';
 import { recoveryOrderOf } from '../recovery-order.ts';
@@ -50,10 +50,10 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /** Resolves once the directory has a node; that may be never. */
 export async function prepareDirectory(loaded: LoadedConfig, tls: NodeTls | undefined): Promise<void> {
-  const { values, ignoredValues } = loaded;
+  const { values } = loaded;
   const dir = path.resolve(values.dir);
   const logger = new PinoLogger({ ...loggerOptionsOf(values), thread: 'consensus' });
-  const around = { loaded, values, ignoredValues, dir, tls, logger, clock: new NodeClock() };
+  const around = { ...loaded, dir, tls, logger, clock: new NodeClock() };
   // A container's first process gets only the signals that it handles.
   const stop = (): never => process.exit(0);
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
@@ -167,7 +167,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
       if (appeared !== undefined) return appearedText(appeared);
       if (removed !== undefined && restored === undefined)
         return `it was removed from a cluster that may still run; delete ${removed} to found a new one`;
-      if (lacksSecret(around.loaded, peers.length)) return SECRET_NEEDED;
+      if (lacksSecret(around, peers.length)) return SECRET_NEEDED;
       // The cluster may have grown beyond the members that this configuration names.
       if (clock.monotonicMs() < calledMs + 2 * DIAL_MS)
         return 'a member of a running cluster connects to it; name all members of that cluster in peers';
@@ -248,8 +248,7 @@ function directoryOf(
     joined: isLate,
     bootstrap: {
       ...(founding && { founding }),
-      ...(backup?.protection && { protection: backup.protection }),
-      ...(backup?.guardsDefault === true && { guardsDefault: true }),
+      ...guardsOf(backup),
       ...(replaces === undefined ? {} : { replaces }),
     },
     ...(way === 'rejoins' ? { rejoinReason: 'holdfast start found its directory empty' } : {}),
