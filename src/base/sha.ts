@@ -1,5 +1,5 @@
 // SHA-1 and SHA-256. Both are functions of their argument alone, so replicated code may use them.
-import { createHmac, hash, scryptSync } from 'node:crypto';
+import { createHmac, hash, scrypt, scryptSync } from 'node:crypto';
 
 export const SHA1_BYTES = 20;
 
@@ -15,5 +15,16 @@ export const sha256Hex = (text: string): string => hash('sha256', Buffer.from(te
 /** Returns the HMAC-SHA-256 of a text. */
 export const hmacHex = (key: string, text: string): string => createHmac('sha256', key).update(text).digest('hex');
 
+/** Salt, length and cost. */
+const SLOW = ['holdfast', 16, { N: 4096 }] as const;
+
 /** Hashes a secret so that each guess costs milliseconds. The salt is fixed, since nodes compare the results. */
-export const slowHashHex = (text: string): string => scryptSync(text, 'holdfast', 16, { N: 4096 }).toString('hex');
+export const slowHashHex = (text: string): string => scryptSync(text, ...SLOW).toString('hex');
+
+/** Makes the same hash in the thread pool, so replicated code must not use it. */
+export function slowHashLater(text: string, done: (hex: string) => void): void {
+  scrypt(text, ...SLOW, (error, key) => {
+    if (error !== null) throw error;
+    done(key.toString('hex'));
+  });
+}

@@ -369,6 +369,8 @@ export class Node {
   #makeServer(config: Config, machine: Machine, ready: ConsensusReady, services: readonly StartService[]): Server {
     const { nodeId, clusterId, members } = ready;
     const isRestored = config.files.names(config.values.dir).includes(RestoreFile.folder);
+    const identity = identityIn(config.values);
+    const isNewMember = Boolean(identity?.rejoining) || (identity?.joined === true && ready.lastIndex === 0);
     const dialler = new Dialler(config.values, this.#tls);
     const cipher = this.#dataFiles();
     return new Server({
@@ -376,7 +378,7 @@ export class Node {
       table: machine.table,
       services: [
         ...services,
-        (server) => new ChangedLines(server, isRestored, cipher),
+        (server) => new ChangedLines(server, { isRestored, isNewMember }, cipher),
         (server) => new LoginKeeper(server, cipher, guardsDefaultIn(config.values)),
         () => dialler,
       ],
@@ -400,7 +402,7 @@ export class Node {
       collectGarbage,
       heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
-      protection: identityIn(config.values)?.bootstrap['protection'] as BackupProtection | undefined,
+      protection: identity?.bootstrap['protection'] as BackupProtection | undefined,
       keyFingerprint: keyFingerprintOf(config.values, this.#logger),
       processPassword: this.#processPassword,
       migrate: (migration, done) => {

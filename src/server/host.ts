@@ -221,6 +221,8 @@ export interface ServerHost extends ServerApi {
   readonly expiry: Expiry;
   readonly access: ServerApi['access'] & { stalls(session: SessionView, spec: CommandSpec, args: Args): boolean };
   readonly accounts: AccountApi<SessionApi> & {
+    /** True while it is unknown whether the user default needs a password, although this node has data. */
+    readonly awaitsPassword: boolean;
     refusedPassword(session: SessionApi, username: string, command: string): void;
     /** Returns whether a login must wait until this node knows the current users. */
     stalls(session: SessionView, args: Args): boolean;

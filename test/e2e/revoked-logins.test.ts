@@ -17,7 +17,19 @@ type Login = readonly [user: string, password: string];
 const [WITNESS, FIRST, SECOND] = [0, 1, 2];
 const WITH_DATA = [FIRST, SECOND];
 const ADMIN: Login = ['admin', 'old-admin'];
-const USERS = ['admin', 'deleted', 'disabled', 'rotated', 'console', 'unloaded', 'removed', 'edited', 'service'];
+const USERS = [
+  'admin',
+  'deleted',
+  'disabled',
+  'rotated',
+  'console',
+  'unloaded',
+  'removed',
+  'edited',
+  'service',
+  'last',
+  'late',
+];
 const PROBE_PAUSE_MS = 300;
 
 const lineOf = (user: string, password = `old-${user}`): string => `user ${user} on >${password} ~* &* +@all\n`;
@@ -230,11 +242,57 @@ test('a revoked login works on no node during or after a restart, a failover, a 
     const state = JSON.stringify(await world.ask(FIRST, ADMIN, 'HOLDFAST', 'SNAPSHOTS'));
     return Number(/"archived-index",(\d+)/.exec(state)?.[1]) >= committed;
   });
-  await world.goThrough('a restore', () => {
-    world.recovery = ['--restore-to-moment', set.clusterId(FIRST), moment];
-    return world.restart(...set.all);
-  });
-  for (const pod of WITH_DATA) await world.answers(pod, ADMIN, ['GET', 'k'], 'before');
+  const whileDown = {
+    'a line removed for the restore': old('last'),
+    'a line changed for the restore': old('late'),
+    'a requirepass changed for the restore': ['default', 'third'],
+  } as const;
+  await world.revoke(whileDown, () =>
+    world.goThrough('a restore', async () => {
+      await set.kill(...set.all);
+      world.writeUsers(FIRST, (text) => text.replace(lineOf('last'), '').replace('old-late', 'new'));
+      world.requirepass = 'fresh';
+      world.recovery = ['--restore-to-moment', set.clusterId(FIRST), moment];
+      set.start(...set.all);
+    }),
+  );
+  for (const pod of WITH_DATA)
+    for (const login of [ADMIN, ['late', 'new'], ['default', 'fresh']] as const)
+      await world.answers(pod, login, ['GET', 'k'], 'before');
+  await world.answers(FIRST, ADMIN, ['ACL', 'GETUSER', 'rotated'], /"off".*"passwords",\[\]/);
+  await world.probe();
 
-  expect([world.revoked.size, [...world.accepted]]).toEqual([10, []]);
+  expect([world.revoked.size, [...world.accepted]]).toEqual([13, []]);
 }, 400_000);
+
+test('a replaced member without its requirepass serves nobody without it, and a later change of it counts', async () => {
+  const world = new World(await StatefulSet.make(3));
+  const { set } = world;
+  const passwords = ['first', 'first', 'first'];
+  set.directives = (pod) => ['--snapshotter', 'no', ...(passwords[pod] ? ['--requirepass', passwords[pod]] : [])];
+  set.start(...set.all);
+  await set.voting(...set.all);
+  await world.answers(FIRST, ['default', 'first'], ['SET', 'k', 'secret']);
+
+  await set.lose(SECOND);
+  passwords[SECOND] = '';
+  set.start(SECOND);
+  await until('the replaced member to serve', async () => {
+    expect(await world.ask(SECOND, ['default', 'wrong'], 'GET', 'k')).not.toBe('secret');
+    return (await world.ask(SECOND, ['default', 'first'], 'GET', 'k')) === 'secret';
+  });
+  await set.voting(...set.all);
+  expect(await world.ask(SECOND, ['default', 'wrong'], 'GET', 'k')).toMatchObject({ code: 'NOAUTH' });
+
+  passwords[SECOND] = 'first';
+  await world.restart(SECOND);
+  await until('the line in the log', () => set.log(SECOND).includes('a changed line of the configuration now applies'));
+  // This login waits until the node has applied that edit.
+  await world.answers(FIRST, ['default', 'first'], ['GET', 'k'], 'secret');
+  passwords[FIRST] = 'second';
+  await world.restart(FIRST);
+  for (const pod of set.all) {
+    await world.answers(pod, ['default', 'second'], ['GET', 'k'], 'secret');
+    expect(await world.admits(pod, ['default', 'first'])).toBe(false);
+  }
+}, 200_000);

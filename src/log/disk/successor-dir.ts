@@ -10,7 +10,7 @@
 //   would take the place of a cluster that has acknowledged writes since.
 import fs from 'node:fs';
 import { join } from 'node:path';
-import { syncPath } from '../../platform/fsync.ts';
+import { replaceSynced, syncPath } from '../../platform/fsync.ts';
 import { DAMAGED, makeDirectory } from './data-dir.ts';
 import { finishDirectory, hasNode, locked, moveAll, PARTS, removedFolder } from './empty-dir.ts';
 import { IDENTITY_FILES } from './identity-file.ts';
@@ -18,6 +18,8 @@ import { IDENTITY_FILES } from './identity-file.ts';
 const SUCCESSOR = 'successor';
 const ARRIVING = 'arriving';
 const FORMER = 'former';
+/** Note of the configuration's lines. The new node needs it to find the logins that an edit has revoked. */
+const LINES = 'lines.json';
 
 export const successorIn = (dir: string): string => join(dir, SUCCESSOR);
 
@@ -44,6 +46,8 @@ export function installSuccessor(dir: string, before: (phase: string) => void = 
   return locked(dir, () => {
     if (hasNode(successor)) {
       finishDirectory(successor);
+      if (fs.existsSync(join(dir, LINES)))
+        replaceSynced(join(successor, LINES), join(successor, `${LINES}.new`), fs.readFileSync(join(dir, LINES)));
       const former = join(successor, FORMER);
       makeDirectory(former);
       // The identity goes first, so that `holdfast serve` never takes half a node for one with a lost log.

@@ -8,6 +8,7 @@ import { NodeClock } from '../../platform/node-clock.ts';
 import { notifyServiceManager } from '../../platform/service-manager.ts';
 import type { LoadedConfig } from '../../server/config/config-file.ts';
 import type { ConfigValues } from '../../server/config/directives.ts';
+import { tellPasswordAsWitness } from '../../server/config/members-password.ts';
 import { answerAsWitness } from '../../server/info/directive-alerts.ts';
 import { PeerQuestions } from '../../server/peer-questions.ts';
 import { LastLogins } from '../../server/sessions/last-logins.ts';
@@ -131,6 +132,7 @@ function engineOf(
     flush: () => undefined,
   });
   answerAsWitness(questions, values);
+  tellPasswordAsWitness(questions, values.requirepass);
   const engine = new WitnessEngine({
     clock,
     logger,

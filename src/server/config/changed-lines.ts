@@ -1,5 +1,5 @@
 // Makes an edit of a node's configuration take effect on the whole cluster. The node keeps a note (line-note.ts) of its
-// replicated settings and its users (login-lines.ts), and logs those that have changed since its last start. Apply
+// replicated settings and its users (noted-logins.ts), and logs those that have changed since its last start. Apply
 // judges them (src/engine/machine/line-edits.ts).
 //
 // What must hold:
@@ -8,11 +8,9 @@
 // - The note is written before CONFIG REWRITE replaces the file, and then takes both versions of the file for unchanged.
 // - A start counts only once the node has a leader. Until then a wrong edit can be taken back without a trace.
 // - A late line catches up with the earliest missed edit of its value, so that the edits behind that one stay late too.
-// - The lines at a first start are no edits. Only after a restore, a line counts that protects the backup more than the
-//   setting of the restored moment does.
-// - A user's line that is missing keeps its noted value, so its return is no edit.
+// - The lines at a first start are no edits, except after a restore. Then a line counts that protects the backup more
+//   than the setting of the restored moment does, and so does a user's line that differs from the old cluster's note.
 import type { Alert } from '../../base/alert.ts';
-import { must } from '../../base/assert.ts';
 import { protectsMore } from '../../base/backup-policy.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
@@ -33,12 +31,13 @@ import { hasLineEdits } from '../../old/settings.ts';
 import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
 import type { Login } from '../sessions/last-logins.ts';
-import { loginOf, notePlaceOf } from '../sessions/login-keeper.ts';
+import { notePlaceOf } from '../sessions/login-keeper.ts';
 import type { LineKeeper } from './config.ts';
 import {
+  carriedNote,
+  CurrentNote,
   editedNote,
   firstNote,
-  type Had,
   isNote,
   type Lines,
   type LineValue,
@@ -46,23 +45,16 @@ import {
   NOTE_FILE,
   type NotedLine,
   rewrittenNote,
-  type Seen,
   startedNote,
 } from './line-note.ts';
-import {
-  changeTimes,
-  DEFAULT_LINE,
-  isInEffect,
-  linesAfter,
-  type LoginLine,
-  type LoginLines,
-  LoginReader,
-  madeMsOf,
-  stateOfLine,
-} from './login-lines.ts';
+import { MembersPassword } from './members-password.ts';
 import { type NoteCipher, NoteFile } from './note-file.ts';
+import { namesOf, NotedLogins } from './noted-logins.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'engine' | 'log' | 'monotonicMs' | 'options' | 'services' | 'table'>;
+type Host = Pick<
+  ServerHost,
+  'accounts' | 'engine' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'services' | 'table'
+>;
 type Edited = NotedLine & { readonly line: string; readonly edits: readonly string[] };
 type Overruled = ReturnType<Host['options']['config']['overruled']>;
 
@@ -72,17 +64,22 @@ const RETRY_MS = 2000;
 /** Longest wait for the changes that other shards have made while this node was down. */
 const SHARDS_MS_MAX = 5000;
 
-/** Most users that an alert names. */
-const NAMED_MAX = 10;
-
 const lineOf = (setting: string): string => lineName('setting', setting);
 const linesOf = (settings: SettingList): Lines => new Map(settings.map(([name, value]) => [lineOf(name), value]));
 /** Returns the name that a line has in a record: a setting's own, or a user's with its kind. */
 const recordName = (line: string): string => (userOfLine(line) === undefined ? line.slice(lineOf('').length) : line);
 
-function namesOf(lines: readonly string[]): string {
-  const names = lines.slice(0, NAMED_MAX).map((line) => Buffer.from(line, 'latin1').toString());
-  return names.join(', ') + (lines.length > NAMED_MAX ? ` and ${lines.length - NAMED_MAX} more` : '');
+const ADVICE_ON_SETTINGS =
+  "If you want the line's value, give it by CONFIG SET. Otherwise correct the line, or run CONFIG REWRITE there";
+const adviceOnUsers = (hasAclfile: boolean): string =>
+  `An old login may still work. If you want what the lines say, give it by ${hasAclfile ? 'ACL LOAD, ' : ''}` +
+  `ACL SETUSER, ACL DELUSER or CONFIG SET. Otherwise correct the lines${hasAclfile ? ', or run ACL SAVE there' : ''}`;
+
+/** Facts about how the node's data directory came to be. */
+export interface DirectoryOrigin {
+  readonly isRestored: boolean;
+  /** True if the directory was made for a cluster that ran already, and the node has yet to catch up. */
+  readonly isNewMember: boolean;
 }
 
 export class ChangedLines implements Service, LineKeeper {
@@ -92,12 +89,11 @@ export class ChangedLines implements Service, LineKeeper {
   /** True if this is the first start in a restored directory. */
   readonly #followsRestore: boolean;
   readonly #file: NoteFile<Note>;
-  readonly #reader: LoginReader;
-  /** Noted lines of users, with their rules. */
-  readonly #logins: Map<string, LoginLine>;
-  /** Noted lines of users that the configuration lacks, although that removes nobody. */
-  readonly #missing: Set<string>;
-  #note: Note;
+  /** Note of the cluster that this one has replaced; undefined after the first start. */
+  readonly #former: Note | undefined;
+  readonly #current: CurrentNote;
+  readonly #logins: NotedLogins;
+  readonly #membersPassword: MembersPassword;
   /** Lines of this note with edits to log, and those that are overruled. There may be thousands of users to search. */
   #found:
     { readonly note: Note; readonly edited: readonly Edited[]; readonly overruled: readonly string[] } | undefined;
@@ -112,58 +108,62 @@ export class ChangedLines implements Service, LineKeeper {
   /** Time at which to send that record again; 0 unless it has failed. */
   #resendMs = 0;
 
-  constructor(server: Host, isRestored: boolean, cipher?: NoteCipher) {
+  constructor(server: Host, { isRestored, isNewMember }: DirectoryOrigin, cipher?: NoteCipher) {
     this.#server = server;
     this.#bornMs = server.monotonicMs();
     this.#file = new NoteFile(notePlaceOf(server, cipher), NOTE_FILE);
-    this.#reader = new LoginReader(server);
     const { clusterId, config } = server.options;
-    const stored = (this.#saved = this.#file.load(isNote));
+    const found = this.#file.loadOfAnyCluster(isNote);
+    const stored = (this.#saved = found?.cluster === clusterId ? found : undefined);
+    this.#former = stored === undefined ? found : undefined;
     this.#followsRestore = isRestored && stored === undefined;
-    const before = stored ?? firstNote(clusterId, new Map());
-    ({ lines: this.#logins, missing: this.#missing } = linesAfter(before, this.#reader.atStart));
-    const lines = new Map(linesOf(config.givenSettings));
-    for (const [name, { value }] of this.#logins) lines.set(name, value);
-    for (const name of this.#missing) lines.set(name, before.lines[name]!.value);
-    const settings = new Set(settingNamesAt(before.version).map(lineOf));
+    const before = stored ?? (found && carriedNote(found, clusterId));
+    this.#current = new CurrentNote(before ?? firstNote(clusterId, new Map()));
+    this.#logins = new NotedLogins(server, this.#current, this.#newId);
+    const lines = new Map([...linesOf(config.givenSettings), ...this.#logins.values]);
+    const settings = new Set(stored && settingNamesAt(stored.version).map(lineOf));
     const isCovered = (name: string): boolean => settings.has(name) || userOfLine(name) !== undefined;
-    const note = stored === undefined ? firstNote(clusterId, lines) : editedNote(stored, lines, isCovered, this.#newId);
-    for (const name of this.#logins.keys()) {
-      const line = note.lines[name]!;
-      const madeMs = line.madeMs ?? (line.edits && madeMsOf(note.seen[name], line.value));
-      note.lines[name] = { ...line, madeMs, missingMs: undefined };
-    }
-    const seen = Object.fromEntries(Object.entries(note.seen).map(([name, { timeMs }]) => [name, { timeMs }]));
-    this.#note = { ...note, seen, password: this.#reader.passwordAtStart ?? note.password };
-    this.#noteHidden(this.#reader.atStart);
+    this.#current.note = before ? editedNote(before, lines, isCovered, this.#newId) : firstNote(clusterId, lines);
+    this.#logins.noteStart();
+    this.#membersPassword = new MembersPassword({
+      questions: server.questions,
+      mustAsk: isNewMember && stored === undefined && this.#logins.password === undefined,
+      ownPassword: () => (server.engine.machine.users.isDefaultSet ? undefined : this.#logins.password),
+      learn: (password) => void (this.#logins.lostPassword = password),
+    });
     config.lineKeeper = this;
   }
 
-  #noteHidden(given: LoginLines | undefined): void {
-    const hidden = given?.get(DEFAULT_LINE)?.hides;
-    if (hidden !== undefined && hidden !== this.#note.hidden) this.#note = { ...this.#note, hidden };
-  }
-
-  #readAgain(): LoginLines | undefined {
-    const given = this.#reader.now();
-    this.#noteHidden(given);
-    return given;
+  get #note(): Note {
+    return this.#current.note;
   }
 
   readonly #newId = (): string => randomHex(this.#server.options.entropy, ID_DIGITS);
 
   get isLogging(): boolean {
-    return this.#resendMs === 0 && this.#edited.length > 0;
+    return this.awaitsPassword || (this.#resendMs === 0 && this.#edited.length > 0 && !this.#awaitsUpgrade);
+  }
+
+  /** True in a cluster that was restored to a moment before its upgrade: its log can take no edit yet. */
+  get #awaitsUpgrade(): boolean {
+    const { isBehind, machine } = this.#server.engine;
+    return !isBehind && !hasLineEdits(machine.version);
   }
 
   get lostPassword(): string | undefined {
-    return this.#reader.passwordAtStart === undefined ? this.#note.password : undefined;
+    return this.#logins.lostPassword;
+  }
+
+  get awaitsPassword(): boolean {
+    if (this.#membersPassword.isKnown) return false;
+    const { bootstrapped, users } = this.#server.engine.machine;
+    return bootstrapped && !users.isDefaultSet;
   }
 
   get #lists(): { readonly edited: readonly Edited[]; readonly overruled: readonly string[] } {
     const note = this.#note;
     if (this.#found?.note === note) return this.#found;
-    const lines = Object.entries(note.lines).filter(([name]) => !this.#missing.has(name));
+    const lines = Object.entries(note.lines).filter(([name]) => !this.#logins.isMissing(name));
     const edited = lines.flatMap(([line, noted]) => (noted.edits ? { ...noted, line, edits: noted.edits } : []));
     const overruled = lines.flatMap(([line, { isOverruled }]) => (isOverruled === true ? line : []));
     this.#found = { note, edited, overruled };
@@ -176,16 +176,22 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   newerLogin(name: string): Login | 'none' | undefined {
-    if (this.#edited.length === 0) return undefined;
-    const line = lineName('user', name);
-    const [noted, given] = [this.#note.lines[line], this.#logins.get(line)];
-    if (noted?.edits === undefined || noted.madeMs === IN_EFFECT_MS || given === undefined) return undefined;
-    return loginOf(stateOfLine(given));
+    // Neither password of the user default would work, and the operator needs one to finish the upgrade.
+    if (this.#edited.length === 0 || (name === DEFAULT_USER && this.#awaitsUpgrade)) return undefined;
+    return this.#logins.editedLogin(name);
   }
 
   applied(): void {
-    const { stamps } = this.#server.engine.machine;
-    if (this.#start === undefined || this.#record === 'applied' || stamps.changes !== this.#stampsSeen) this.#review();
+    const { accounts, engine } = this.#server;
+    if (this.awaitsPassword) accounts.configured();
+    const hasNews = this.#record === 'applied' || engine.machine.stamps.changes !== this.#stampsSeen;
+    if (this.#start === undefined || hasNews) this.#review();
+  }
+
+  peersMet(): void {
+    const { engine, questions } = this.#server;
+    if (this.#membersPassword.isKnown || (engine.leader === 0 && questions.connected.length === 0)) return;
+    this.#membersPassword.ask(engine.isLeader);
   }
 
   stateChanged(): void {
@@ -193,6 +199,7 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   tick(): void {
+    this.peersMet();
     this.#review();
     this.#file.retry();
   }
@@ -204,17 +211,16 @@ export class ChangedLines implements Service, LineKeeper {
   #review(): void {
     const { accounts, engine } = this.#server;
     const { stamps, version } = engine.machine;
-    if (engine.loading || engine.leader === 0 || !hasLineEdits(version)) return;
+    if (engine.loading || engine.leader === 0 || !hasLineEdits(version) || this.awaitsPassword) return;
     const nowMs = this.#server.monotonicMs();
     if (this.#start === undefined || version > this.#note.version) {
       const isFirst = this.#start === undefined;
       this.#start ??= { logMs: engine.logClock.nowMs() - Math.ceil(nowMs - this.#bornMs), ledMs: nowMs };
-      this.#note = startedNote(this.#note, Math.max(version, this.#note.version), this.#start.logMs);
-      for (const name of this.#missing) {
-        const line = this.#noted(name);
-        this.#update(name, { ...line, missingMs: line.missingMs ?? this.#start.logMs });
-      }
+      this.#current.note = startedNote(this.#note, Math.max(version, this.#note.version), this.#start.logMs);
+      this.#logins.noteMissing(this.#start.logMs);
+      if (isFirst && this.#former !== undefined) this.#assumeRestoredEdits();
       if (isFirst && this.#followsRestore) this.#editProtectingLines(this.#start.logMs);
+      if (isFirst && (this.#followsRestore || this.#former !== undefined)) this.#logins.noteRestored(this.#former);
     }
     if (this.#record === 'applied') this.#settle(this.#start.logMs);
     if (!engine.isBehind) this.#forgetAgreed();
@@ -233,59 +239,27 @@ export class ChangedLines implements Service, LineKeeper {
     // The record that is on its way settles all edits, so none may be added meanwhile.
     if (this.#record === 'none') {
       this.#stampsSeen = stamps.changes;
-      this.#seeChanges();
+      this.#logins.seeChanges();
     }
-    if (users.isDefaultSet && this.#note.password !== undefined) {
-      this.#note = { ...this.#note, password: undefined };
-      this.#server.accounts.configured();
-    }
+    if (users.isDefaultSet && this.#note.password !== undefined) this.#logins.lostPassword = undefined;
     if (this.#note !== this.#saved) this.#save();
-  }
-
-  /**
-   * Notes for each user that has changed whether its line was edited before. An edited line that the change has put in
-   * effect, as ACL LOAD does, becomes the noted one.
-   */
-  #seeChanges(): void {
-    const { stamps, users } = this.#server.engine.machine;
-    const times = changeTimes(stamps);
-    const before = this.#note.seen;
-    if (times.every(([name, timeMs]) => before[name]?.timeMs === timeMs)) return;
-    const given = this.#readAgain();
-    const lines = given && linesAfter(this.#note, given).lines;
-    const seen: Record<string, Seen> = {};
-    for (const [name, timeMs] of times) {
-      const [line, noted] = [lines?.get(name), this.#note.lines[name]];
-      seen[name] = before[name]?.timeMs === timeMs ? before[name] : { timeMs };
-      if (seen[name] === before[name] || line === undefined) continue;
-      if (line.value === noted?.value && !this.#missing.has(name)) continue;
-      if (noted?.edits === undefined && isInEffect(users, userOfLine(name)!, line))
-        this.#takeLine(name, line, { madeMs: IN_EFFECT_MS, edits: [this.#newId()] });
-      else seen[name] = { timeMs, edited: line.value };
-    }
-    this.#note = { ...this.#note, seen };
-  }
-
-  /** Makes a user's line the noted one, so that the next start finds no edit. */
-  #takeLine(name: string, line: LoginLine, more: Pick<NotedLine, 'edits' | 'madeMs'> = {}): void {
-    this.#logins.set(name, line);
-    this.#missing.delete(name);
-    this.#update(name, { value: line.value, sinceMs: this.#note.lines[name]?.sinceMs ?? this.#note.sinceMs, ...more });
-  }
-
-  #noted(name: string): NotedLine {
-    return must(this.#note.lines[name], 'the note has the line');
   }
 
   get #lacksSharedItems(): boolean {
     return this.#server.services.some((service) => service.lacksSharedItems?.() === true);
   }
 
-  #update(name: string, line: NotedLine, had?: Had): void {
-    this.#note.lines[name] = line;
-    if (had !== undefined) this.#note.had[name] = had;
-    // A new object tells that the note has changed.
-    this.#note = { ...this.#note };
+  /** Assumes that a user's line has had the restored edits from before its last start: its own may be of a later time. */
+  #assumeRestoredEdits(): void {
+    for (const [name, line] of Object.entries(this.#note.lines)) {
+      if (userOfLine(name) === undefined) continue;
+      const counted = countedEdits(this.#server.engine.machine.stamps, name);
+      const { known, assumed } = this.#note.had[name] ?? {};
+      const isLater = (id: string | undefined): boolean => id !== undefined && counted.every((one) => one.id !== id);
+      const edit = counted.findLast(({ timeMs }) => timeMs <= line.sinceMs);
+      if (edit !== undefined && (isLater(known) || isLater(assumed)))
+        this.#current.update(name, line, { known, assumed: edit.id });
+    }
   }
 
   #editProtectingLines(startedMs: number): void {
@@ -294,21 +268,25 @@ export class ChangedLines implements Service, LineKeeper {
     const { engine, options } = this.#server;
     for (const [name, value] of options.config.givenSettings)
       if (protectsMore(name, Number(value), engine.machine.settings))
-        this.#update(lineOf(name), { value, sinceMs: startedMs, madeMs: startedMs, edits: [this.#newId()] });
+        this.#current.update(lineOf(name), { value, sinceMs: startedMs, madeMs: startedMs, edits: [this.#newId()] });
   }
 
   /**
    * Assumes that a first line has had the last edit to its value before its start, and a line that is ahead the next one.
-   * Otherwise every member could take an edit for missed, and no return to its value would count.
+   * Otherwise every member could take an edit for missed, and no return to its value would count. A user's line has also
+   * had an edit that only brings another member's line to the same value.
    */
   #assumeEdits(): void {
     for (const [name, line] of Object.entries(this.#note.lines)) {
-      const { value, madeMs = 0, isFirst = false, isAhead = false } = line;
-      if (!isFirst && !isAhead) continue;
-      const equal = this.#missedEdits(name).filter(({ hash }) => hash === valueHash(value));
-      const edit = isAhead ? equal[0] : equal.findLast(({ timeMs }) => timeMs <= madeMs);
+      const { value, edits, madeMs = 0, isFirst = false, isAhead = false } = line;
+      const isOfUser = edits === undefined && userOfLine(name) !== undefined;
+      if (!isFirst && !isAhead && !isOfUser) continue;
+      const missed = this.#missedEdits(name);
+      const equal = missed.filter(({ hash }) => hash === valueHash(value));
+      const first = isFirst ? equal.findLast(({ timeMs }) => timeMs <= madeMs) : undefined;
+      const edit = first ?? (isAhead || (isOfUser && equal[0] === missed[0]) ? equal[0] : undefined);
       if (edit === undefined) continue;
-      this.#update(name, { ...line, isAhead: false }, { ...this.#note.had[name], assumed: edit.id });
+      this.#current.update(name, { ...line, isAhead: false }, { ...this.#note.had[name], assumed: edit.id });
     }
   }
 
@@ -320,7 +298,7 @@ export class ChangedLines implements Service, LineKeeper {
   #send(startedMs: number, isCutOff: boolean): void {
     const edited = this.#edited;
     const settings = edited.map(({ line, value }): readonly [string, LineValue] => {
-      const rules = this.#logins.get(line)?.rules;
+      const rules = this.#logins.find(line)?.rules;
       return [recordName(line), rules === undefined ? value : `${value} ${rules}`];
     });
     const edits = edited.map(({ line, madeMs = startedMs, sinceMs, edits: ids }): LineEdit => {
@@ -360,7 +338,7 @@ export class ChangedLines implements Service, LineKeeper {
       const sinceMs = counted.reduce((latest, { timeMs }) => Math.max(latest, timeMs), startedMs);
       const differs = this.#differs(line);
       const isOverruled = heedsLine(role, recordName(line)) && (differs || this.#lacksSharedItems);
-      this.#update(
+      this.#current.update(
         line,
         { value, sinceMs, isAhead: reached === undefined, isOverruled },
         { known: caughtUp(known) ?? known, assumed: reached ?? assumed },
@@ -373,10 +351,8 @@ export class ChangedLines implements Service, LineKeeper {
 
   /** Returns whether the cluster has another value than this line. */
   #differs(line: string): boolean {
-    const { engine, options } = this.#server;
-    const given = this.#logins.get(line);
-    if (given !== undefined) return !isInEffect(engine.machine.users, userOfLine(line)!, given);
-    return options.config.overruled().some(({ directive }) => lineOf(directive) === line);
+    if (this.#logins.find(line) !== undefined) return !this.#logins.isInEffect(line);
+    return this.#server.options.config.overruled().some(({ directive }) => lineOf(directive) === line);
   }
 
   /**
@@ -386,7 +362,7 @@ export class ChangedLines implements Service, LineKeeper {
   #forgetAgreed(): void {
     for (const name of this.#lists.overruled)
       if (!this.#differs(name) && !this.#lacksSharedItems)
-        this.#update(name, { ...this.#noted(name), isOverruled: false });
+        this.#current.update(name, { ...this.#current.line(name), isOverruled: false });
   }
 
   get #overruled(): Overruled {
@@ -405,7 +381,7 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   ownAlerts(): readonly Alert[] {
-    return this.#server.engine.loading ? [] : [...this.#overruledAlerts(), ...this.#missingAlerts()];
+    return this.#server.engine.loading ? [] : [...this.#overruledAlerts(), ...this.#logins.missingAlerts()];
   }
 
   #overruledAlerts(): Alert[] {
@@ -418,8 +394,10 @@ export class ChangedLines implements Service, LineKeeper {
       if (users.length > 0) lines.push(namesOf(users));
       return lines.length === 0 ? [] : [`${what}: ${lines.join('; ')}`];
     };
-    const users = this.#lists.overruled.filter((line) => this.#logins.has(line));
+    const users = this.#lists.overruled.filter((line) => this.#logins.find(line) !== undefined);
     const doubted = config.overruled().filter(({ directive }) => this.#isDoubted(directive));
+    const restored = this.#logins.differingRestored;
+    const waiting = this.#awaitsUpgrade ? this.#edited.map(({ line }) => line) : [];
     const texts = [
       ...told(
         this.#overruled,
@@ -427,43 +405,13 @@ export class ChangedLines implements Service, LineKeeper {
         `A changed line of ${member} has no effect, since the cluster has a newer change`,
       ),
       ...told(doubted, [], `A line of ${member} is overruled by that of a member whose configuration may be outdated`),
+      ...told([], restored, `The files of ${member} are overruled by the restored users`),
+      ...told([], waiting, `A changed line of ${member} waits for holdfast upgrade --finish`),
     ];
     if (texts.length === 0) return [];
-    const advice =
-      users.length === 0
-        ? "If you want the line's value, give it by CONFIG SET. Otherwise correct the line, or run CONFIG REWRITE there"
-        : 'An old login may still work. If you want what the lines say, give it by ACL LOAD, ACL SETUSER, ACL DELUSER ' +
-          'or CONFIG SET. Otherwise correct the lines, or run ACL SAVE there';
+    const hasUsers = users.length + restored.length + waiting.length > 0;
+    const advice = hasUsers ? adviceOnUsers(config.values.aclfile !== '') : ADVICE_ON_SETTINGS;
     return [{ name: 'line-overruled', severity: 'warning', member, text: texts.join('. '), advice }];
-  }
-
-  /** Alerts of missing lines, until a command has changed their users. */
-  #missingAlerts(): Alert[] {
-    const { engine, options } = this.#server;
-    const { stamps, users } = engine.machine;
-    const { aclfile, 'node-id': member } = options.config.values;
-    const isLeft = (line: string): boolean => {
-      const name = userOfLine(line)!;
-      const user = users.find(name);
-      if (user === undefined) return false;
-      if (user === users.default && (!users.isDefaultSet || (user.isFree && user.state.needsNoPassword))) return false;
-      return (stamps.find('user', name)?.timeMs ?? 0) < (this.#noted(line).missingMs ?? Infinity);
-    };
-    const lines = new Set(this.#missing.values().filter(isLeft));
-    if (this.lostPassword !== undefined) lines.add(DEFAULT_LINE);
-    const texts = [
-      ...(lines.size === 0
-        ? []
-        : [`The configuration of ${member} has lost logins, which stay in force: ${namesOf([...lines])}`]),
-      ...(aclfile !== '' && !this.#reader.isReadable()
-        ? [`The aclfile of ${member} is missing, or its files have an error`]
-        : []),
-    ];
-    if (texts.length === 0) return [];
-    const advice =
-      'Put the users or the requirepass back, and restart the node. Or decide by a command: ACL DELUSER removes a ' +
-      'user, ACL SETUSER keeps one, ACL SAVE writes the aclfile, and CONFIG SET requirepass sets a password or none';
-    return [{ name: 'logins-missing', severity: 'warning', member, text: texts.join('. '), advice }];
   }
 
   /** Throws while an edit that could change something is not in the log: the files must keep it until then. */
@@ -474,17 +422,14 @@ export class ChangedLines implements Service, LineKeeper {
 
   rewrite(settings: SettingList, write: () => void): void {
     this.#demandLogged();
-    const lines = new Map(linesOf(settings));
-    for (const name of [...this.#logins.keys(), ...this.#missing]) lines.set(name, this.#noted(name).value);
+    const lines = new Map([...linesOf(settings), ...this.#logins.values]);
     // A node without a note writes none before its start counts.
     const hasFile = this.#saved !== undefined;
     if (hasFile) this.#file.write(rewrittenNote(this.#note, lines, true));
     try {
       write();
-      this.#note = rewrittenNote(this.#note, lines, false);
-      const password = this.#readAgain()?.get(DEFAULT_LINE);
-      const isWritten = password !== undefined && isInEffect(this.#server.engine.machine.users, DEFAULT_USER, password);
-      if (isWritten && password.value !== lines.get(DEFAULT_LINE)) this.#takeLine(DEFAULT_LINE, password);
+      this.#current.note = rewrittenNote(this.#note, lines, false);
+      this.#logins.takeRewritten();
     } finally {
       if (hasFile) this.#save();
     }
@@ -494,15 +439,7 @@ export class ChangedLines implements Service, LineKeeper {
   saveUsers(write: () => void): void {
     this.#demandLogged();
     write();
-    const given = this.#readAgain();
-    if (given === undefined) return;
-    for (const name of [...this.#logins.keys(), ...this.#missing]) {
-      if (given.has(name)) continue;
-      this.#logins.delete(name);
-      this.#missing.delete(name);
-      delete this.#note.lines[name];
-    }
-    for (const [name, line] of given) this.#takeLine(name, line);
+    this.#logins.takeSaved();
     if (this.#saved !== undefined) this.#save();
   }
 

@@ -70,6 +70,8 @@ export interface LoadedConfig {
   readonly ignoredValues: ReadonlyMap<string, string>;
   /** Users from the file or its aclfile, a line each. */
   readonly users: readonly string[];
+  /** Users that variables or flags give. */
+  readonly usersAboveFile: readonly string[];
   /** Directives whose value is the environment's: from a variable, a file that one names, or the host name. */
   readonly ofEnvironment: ReadonlySet<DirectiveName>;
   /** Directives whose value is the environment's or the command line's, whatever the file says. */
@@ -401,7 +403,7 @@ function commandLineDirectives(args: readonly string[], mistakes: string[]): str
   return directives;
 }
 
-/** Returns the users as lines for the log, and adds their mistakes to `mistakes`. */
+/** Returns the users as lines for the log, in their order, and adds their mistakes to `mistakes`. */
 export type UsersReader = (read: {
   readonly values: Readonly<ConfigValues>;
   readonly users: readonly GivenUser[];
@@ -419,6 +421,7 @@ export function readConfig(
   const path = file === undefined ? undefined : files.resolve('', file);
   if (path !== undefined) loader.readFile(path, 'command line', []);
   const ofFile = new Set(loader.sources.values());
+  const usersOfFile = loader.users.length;
   const environment = files.environment?.();
   if (environment !== undefined) loader.readEnvironment(environment);
   const ofVariables = new Set([...loader.sources.values()].filter((source) => !ofFile.has(source)));
@@ -448,6 +451,7 @@ export function readConfig(
     passedOver: [...loader.passedOver],
     ignoredValues: loader.ignoredValues,
     users,
+    usersAboveFile: values.aclfile === '' ? users.slice(usersOfFile) : [],
     ofEnvironment,
     aboveFile: new Set([...sources].filter(([, source]) => !ofFile.has(source)).map(([name]) => name)),
     unknownVariables,

@@ -69,8 +69,10 @@ export interface LineKeeper {
   rewrite(settings: SettingList, write: () => void): void;
   /** Calls `write`, which replaces the aclfile. Throws if the file was not written. */
   saveUsers(write: () => void): void;
-  /** Slow hash of the requirepass that this node had before it became empty, while that password still guards it. */
+  /** Slow hash of the requirepass that this node lacks, and had before or has heard of, while that password guards it. */
   readonly lostPassword: string | undefined;
+  /** True while a new member without a requirepass has data, and has yet to hear whether the others have one. */
+  readonly awaitsPassword: boolean;
 }
 
 const IMMUTABLE = "can't set immutable config";
@@ -117,6 +119,8 @@ export class Config {
   readonly files: ConfigFiles;
   /** Users from the configuration or its aclfile, a line each. */
   readonly users: readonly string[];
+  /** Users that variables or flags give. They cannot change while the node runs. */
+  readonly usersAboveFile: readonly string[];
   readonly #cluster: () => ClusterSettings;
   /** Directives set in the file, the environment or the command line. */
   readonly #given: ReadonlySet<DirectiveName>;
@@ -151,6 +155,7 @@ export class Config {
     this.keepsSnapshots = hasOwnStore(loaded) && loaded.values.snapshotter;
     this.files = files;
     this.users = loaded.users;
+    this.usersAboveFile = loaded.usersAboveFile;
     this.#given = new Set(loaded.sources.keys());
     this.givenSettings = settingsIn(loaded);
     this.#aboveFile = loaded.aboveFile;

@@ -1,11 +1,14 @@
 // Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
 // it changes. It is the file `lines.json` in the data directory:
 //   {cluster, version, sinceMs, lines: {"setting maxmemory": NotedLine}, had: {"setting maxmemory": Had},
-//    seen: {"user app": Seen}, password, hidden}
+//    seen: {"user app": Seen}, password, hidden, restored}
 // A line's name is the kind and the name of its item (src/commands/stamps.ts). A user's value is a hash (login-lines.ts).
 //
-// Valid: the fields have their types. A note of another cluster counts as none.
+// Valid: the fields have their types. A note of another cluster counts only for the users' lines: a restore has
+// carried it over (src/log/disk/successor-dir.ts).
+import { must } from '../../base/assert.ts';
 import { isCount, isRecord } from '../../base/checks.ts';
+import { OF_REQUIREPASS, REMOVED, userOfLine } from '../../engine/machine/line-edits.ts';
 
 export const NOTE_FILE = 'lines.json';
 
@@ -69,7 +72,34 @@ export interface Note {
   readonly password?: string | undefined;
   /** Value of the last requirepass that a line of the user default has hidden. The cluster may have replaced it. */
   readonly hidden?: string | undefined;
+  /** Times of the last changes of the restored users that differed from the files, by the names of their lines. */
+  readonly restored?: Readonly<Record<string, number>> | undefined;
 }
+
+/** Holds the note of a running node. Each change makes a new object, which tells that there is something to save. */
+export class CurrentNote {
+  note: Note;
+
+  constructor(note: Note) {
+    this.note = note;
+  }
+
+  line(name: string): NotedLine {
+    return must(this.note.lines[name], 'the note has the line');
+  }
+
+  change(fields: Partial<Note>): void {
+    this.note = { ...this.note, ...fields };
+  }
+
+  update(name: string, line: NotedLine, had?: Had): void {
+    this.note.lines[name] = line;
+    if (had !== undefined) this.note.had[name] = had;
+    this.change({});
+  }
+}
+
+export const isOfRequirepass = (value: LineValue): boolean => String(value).startsWith(OF_REQUIREPASS);
 
 const linesOf = (lines: Lines, noted: (name: string, value: LineValue) => NotedLine): Note['lines'] =>
   Object.fromEntries(Array.from(lines, ([name, value]) => [name, noted(name, value)]));
@@ -83,6 +113,19 @@ export const firstNote = (cluster: string, lines: Lines): Note => ({
   had: {},
   seen: {},
 });
+
+/** Returns the users' part of a replaced cluster's note, for the cluster that was restored in its place. */
+export function carriedNote({ sinceMs, lines, had, seen, password, hidden }: Note, cluster: string): Note {
+  const ofUsers = <Value>(all: Record<string, Value>): Record<string, Value> =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => userOfLine(name) !== undefined));
+  // A change after the edit may be an intruder's. A removal or a new requirepass revives no login, so it still counts.
+  const carried = ([name, { timeMs, edited }]: [string, Seen]): [string, Seen] => [
+    name,
+    edited === undefined || edited === REMOVED || isOfRequirepass(edited) ? { timeMs } : { timeMs, edited },
+  ];
+  const changes = Object.fromEntries(Object.entries(seen).map(carried));
+  return { cluster, version: 0, sinceMs, lines: ofUsers(lines), had: ofUsers(had), seen: changes, password, hidden };
+}
 
 /**
  * Returns the note for a start with these lines, in which each changed or added one has a new edit. `isCovered` says

@@ -16,7 +16,7 @@ import { lineName, SEED_MS, type Stamps } from '../../commands/stamps.ts';
 import { IN_EFFECT_MS, OF_REQUIREPASS, REMOVED, userOfLine } from '../../engine/machine/line-edits.ts';
 import type { ServerHost } from '../host.ts';
 import { readGiven } from './config-file.ts';
-import type { LineValue, Note, Seen } from './line-note.ts';
+import { isOfRequirepass, type LineValue, type Note, type Seen } from './line-note.ts';
 import { firstRulesOf, readUserFile, readUsers, type ReadUsers } from './user-lines.ts';
 
 type Host = Pick<ServerHost, 'log' | 'options' | 'table'>;
@@ -37,7 +37,8 @@ export type LoginLines = ReadonlyMap<string, LoginLine>;
 
 const REMOVED_LINE: LoginLine = { value: REMOVED, rules: '' };
 
-const isOfRequirepass = (value: LineValue): boolean => String(value).startsWith(OF_REQUIREPASS);
+/** Returns whether the lines have more than a requirepass. */
+export const hasUsers = (lines: LoginLines): boolean => lines.values().some(({ value }) => !isOfRequirepass(value));
 
 /** Returns the user that a line makes. For a requirepass, that has only the password. */
 export function stateOfLine({ value, rules }: LoginLine): UserState {
@@ -62,10 +63,10 @@ export function isInEffect(users: Users, name: string, line: LoginLine): boolean
 export function linesAfter(note: Note, given: LoginLines): { lines: Map<string, LoginLine>; missing: Set<string> } {
   const lines = new Map(given);
   const missing = new Set<string>();
-  const hasUsers = given.values().some(({ value }) => !isOfRequirepass(value));
+  const isEmpty = !hasUsers(given);
   for (const [name, { value }] of Object.entries(note.lines)) {
     if (userOfLine(name) === undefined) continue;
-    const hasLostFile = !hasUsers && value !== REMOVED && !isOfRequirepass(value);
+    const hasLostFile = isEmpty && value !== REMOVED && !isOfRequirepass(value);
     const present = given.get(name)?.value;
     const isGone = present === undefined || (present === note.hidden && !isOfRequirepass(value));
     if (hasLostFile || (name === DEFAULT_LINE && isGone)) {
@@ -90,8 +91,6 @@ export class LoginReader {
   readonly atStart: LoginLines;
   /** Slow hash of the requirepass at the start; undefined without one. */
   readonly passwordAtStart: string | undefined;
-  /** Users that flags give, which cannot change while the node runs. */
-  readonly #ofFlags: readonly string[];
   readonly #startingPassword: string;
   #lastHashed = { hash: '', slow: '' };
   /** False if the last reading has failed. A node may start without its aclfile, and has no users then. */
@@ -104,15 +103,13 @@ export class LoginReader {
     this.#wasReadable = users.length > 0;
     this.atStart = this.#linesOf(users, values.requirepass);
     this.passwordAtStart = values.requirepass === '' ? undefined : this.#slowHashOf(values.requirepass);
-    const ofFiles = new Set(values.aclfile === '' && users.length > 0 ? this.#read()?.users : users);
-    this.#ofFlags = users.filter((line) => !ofFiles.has(line));
   }
 
   /** Returns the lines with which the node would start now; undefined if it would not start. */
   now(): LoginLines | undefined {
     const read = this.#read();
     this.#wasReadable = read !== undefined;
-    return read && this.#linesOf([...read.users, ...this.#ofFlags], read.password);
+    return read && this.#linesOf([...read.users, ...this.#server.options.config.usersAboveFile], read.password);
   }
 
   /** Reads only after a failure, since the alerts ask often and the engine waits for the disk. */

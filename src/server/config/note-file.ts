@@ -41,13 +41,18 @@ export class NoteFile<Note extends { readonly cluster: string }> {
 
   /** Returns undefined if there is no note, or a damaged one, or that of another cluster. */
   load(isValid: (value: unknown) => value is Note): Note | undefined {
-    const { cipher, clusterId, dir, files, log } = this.#place;
+    const note = this.loadOfAnyCluster(isValid);
+    return note?.cluster === this.#place.clusterId ? note : undefined;
+  }
+
+  loadOfAnyCluster(isValid: (value: unknown) => value is Note): Note | undefined {
+    const { cipher, dir, files, log } = this.#place;
     try {
       if (!files.names(dir).includes(this.#name)) return undefined;
       const stored = files.read(this.#path);
       const note: unknown = JSON.parse(Buffer.from(cipher?.unsealed(stored, this.#path) ?? stored).toString());
       if (!isValid(note)) throw new OperationalError('DATA_DIR', 'this is no valid note');
-      return note.cluster === clusterId ? note : undefined;
+      return note;
     } catch (thrown) {
       log.warn(
         { file: this.#path, error: errorText(thrown) },

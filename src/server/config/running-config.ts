@@ -154,7 +154,8 @@ export class RunningConfig implements ConfigApi {
     options.logger.warn(
       {},
       "the requirepass of this node's configuration no longer applies, since the cluster has changed the password of " +
-        'the user default: correct it, as the commands that read the configuration still use it',
+        'the user default: put it in force by CONFIG SET requirepass if it is the newer one, or else correct it, as ' +
+        'the commands that read the configuration still use it',
     );
   }
 

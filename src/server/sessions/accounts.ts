@@ -11,7 +11,6 @@ import { assert, must } from '../../base/assert.ts';
 import { clusterSecretsOf } from '../../base/cluster-secrets.ts';
 import { errorText } from '../../base/errors.ts';
 import { randomHex } from '../../base/interfaces/entropy.ts';
-import { slowHashHex } from '../../base/sha.ts';
 import { CHALLENGE_DIGITS, loginSecretsOf, snapshotterProof } from '../../base/snapshotter-login.ts';
 import {
   type AccountApi,
@@ -28,7 +27,6 @@ import {
   DEFAULT_USER,
   hashOf,
   hashOfRequirepass,
-  NO_PASSWORD,
   type Scope,
   type User,
   type UserState,
@@ -52,12 +50,14 @@ import { parseRequestInto } from '../../resp/multibulk.ts';
 import { firstRulesOf, readUserFile } from '../config/user-lines.ts';
 import type { ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
+import { PasswordRecall } from './password-recall.ts';
 import type { Blocked, SessionView } from './session-view.ts';
 import { TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
 type Host = Pick<
   ServerHost,
+  | 'accounts'
   | 'blocked'
   | 'engine'
   | 'group'
@@ -74,6 +74,9 @@ type Host = Pick<
 >;
 
 const UNKNOWN_USER = '(unknown)';
+const REVIVES_REQUIREPASS =
+  'ERR the aclfile has no user default, so a requirepass that was replaced would work again: give that user a line, ' +
+  'or first set its password by CONFIG SET requirepass';
 const SEED_RETRY_MS = 1000;
 /** Age up to which a change counts as known at once: clocks differ, and a write takes time. */
 const AT_ONCE_MS = 1000;
@@ -99,6 +102,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #server: Host;
   readonly #refused: RefusedLog;
   readonly #tokens: TokenLogins;
+  readonly #recall: PasswordRecall;
   readonly #auditor: Auditor;
   /** Logins that wait for the current users (false) or have them (true). */
   readonly #loggingIn = new WeakMap<SessionView, boolean>();
@@ -106,8 +110,6 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   readonly #withNewRights = new Set<User>();
   /** Challenges that snapshotters have yet to answer. */
   readonly #challenges = new WeakMap<SessionApi, string>();
-  /** Hash of the requirepass that the configuration has lost, once a client has given it. */
-  #lostPassword = NO_PASSWORD;
   /** Line of the default user that the aclfile last had at the start or at an ACL LOAD. ACL SAVE gives no password. */
   #defaultLine: string | undefined;
   #isSeeding = false;
@@ -117,6 +119,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     this.#server = server;
     this.#refused = new RefusedLog(() => server.options.config.values['acllog-max-len']);
     this.#tokens = new TokenLogins(server);
+    this.#recall = new PasswordRecall(server);
     this.#auditor = new Auditor(server.options.audit);
     this.#defaultLine = defaultLineIn(server.options.config.users);
   }
@@ -133,8 +136,21 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   /** Reads requirepass again. */
   configured(): void {
     const { lineKeeper, values } = this.#server.options.config;
-    const lost = lineKeeper?.lostPassword === undefined ? undefined : this.#lostPassword;
+    const wasOpen = this.#users.default.state.needsNoPassword;
+    const lost = lineKeeper?.lostPassword === undefined ? undefined : this.#recall.hash;
     this.#users.ownPassword = values.requirepass === '' ? lost : hashOfRequirepass(values.requirepass);
+    // A new member has let clients in without a password while it had no data.
+    const isClosing = wasOpen && lost !== undefined;
+    if (this.#users.isDefaultSet || !(isClosing || this.awaitsPassword)) return;
+    for (const session of this.#server.sessions.values()) {
+      if (session.account !== this.#users.default) continue;
+      if (isClosing) this.#end(session);
+      session.authenticated = false;
+    }
+  }
+
+  get awaitsPassword(): boolean {
+    return this.#server.options.config.lineKeeper?.awaitsPassword === true;
   }
 
   setDefaultPassword(password: string, done: (error: string | undefined) => void): void {
@@ -152,7 +168,8 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   get isOpen(): boolean {
     const { isOn, needsNoPassword } = this.#users.default.state;
-    return isOn && needsNoPassword && !this.mustSeed && !this.#isRevoked(DEFAULT_USER, () => false);
+    if (!isOn || !needsNoPassword || this.mustSeed || this.awaitsPassword) return false;
+    return !this.#isRevoked(DEFAULT_USER, () => false);
   }
 
   /** Returns whether a change that this node has yet to apply ends a login. `fits` judges a user's new passwords. */
@@ -166,7 +183,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   get knowsUsers(): boolean {
     const { isOut, lacksState } = this.#server.engine;
     // A node may be out for long, and its operator must learn why a login fails.
-    return (isOut || !lacksState) && !this.mustSeed;
+    return (isOut || !lacksState) && !this.mustSeed && !this.awaitsPassword;
   }
 
   /** Error while the users are not known. It names no member, since its client may have no right to know them. */
@@ -185,7 +202,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const { engine } = this.#server;
     if (args.is(0, 'HELLO') && args.count < 5) return false;
     // Earlier commands must finish under the user who sent them.
-    if (!session.order.idle || this.#tokens.stalls(session, args)) return true;
+    if (!session.order.idle || this.#tokens.stalls(session, args) || this.#recall.stalls(session, args)) return true;
     if (this.#loggingIn.get(session) === true) {
       this.#loggingIn.delete(session);
       return false;
@@ -288,7 +305,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
 
   #byPassword(name: string, password: string): Login | Refusal {
     const user = this.#users.find(name);
-    if (user === this.#users.default) this.#recallPassword(password);
+    if (user === this.#users.default && this.awaitsPassword) return { reason: 'its password is not known yet' };
     if (user?.accepts(password) === true && !this.#isRevoked(name, (hashes) => hashes.includes(hashOf(password))))
       return { user, endsMs: Infinity };
     const { processPassword } = this.#server.options;
@@ -298,14 +315,6 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
       reason:
         user === undefined ? 'there is no such user' : user.state.isOn ? 'wrong password' : 'the user is disabled',
     };
-  }
-
-  /** Puts a lost requirepass back in force if this is it. The note has only its slow hash. */
-  #recallPassword(password: string): void {
-    const lost = this.#server.options.config.lineKeeper?.lostPassword;
-    if (lost === undefined || this.#lostPassword !== NO_PASSWORD || slowHashHex(hashOf(password)) !== lost) return;
-    this.#lostPassword = hashOf(password);
-    this.configured();
   }
 
   /** Logs in by token. Clients without a user name send `default` or the token's user. */
@@ -484,8 +493,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
             this.firstRules,
             this.#server.table,
           );
-          if (mistakes.length === 0) this.#defaultLine = defaultLineIn(lines) ?? this.#defaultLine;
-          if (mistakes.length === 0) return { lines: [...lines, ...this.#keptPasswords(lines)] };
+          if (mistakes.length === 0) return this.#withDefault(lines);
           return {
             error: `ERR ${mistakes.join(' ')} WARNING: ACL errors detected, no change to the previously active ACL rules was performed`,
           };
@@ -509,10 +517,19 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     };
   }
 
-  /** Returns the argument of ACL LOAD that keeps the default user's passwords, if these lines lack that user. */
-  #keptPasswords(lines: readonly string[]): string[] {
-    if (defaultLineIn(lines) !== undefined || !hasLineEdits(this.#server.engine.machine.version)) return [];
-    return [[KEEP_PASSWORDS, ...(this.#defaultLine?.match(/(?<= )#[0-9a-f]{64}/g) ?? [])].join(' ')];
+  /** Returns the arguments of ACL LOAD. If the lines lack the default user, it keeps the passwords that no line gave. */
+  #withDefault(lines: readonly string[]): ReturnType<UserFileApi['load']> {
+    const { engine, options } = this.#server;
+    this.#defaultLine = defaultLineIn(lines) ?? this.#defaultLine;
+    if (defaultLineIn(lines) !== undefined || !hasLineEdits(engine.machine.version)) return { lines };
+    const { startingPassword, values } = options.config;
+    const own = `#${hashOfRequirepass(values.requirepass)}`;
+    const dropped = (this.#defaultLine?.match(/(?<= )#[0-9a-f]{64}/g) ?? []).filter((rule) => rule !== own);
+    const { isOn, passwords } = this.#users.default.state;
+    // Without a password the user would fall back to each node's requirepass, which may be a replaced one.
+    const losesGuard = (!isOn || passwords.length > 0) && passwords.every((hash) => dropped.includes(`#${hash}`));
+    if (losesGuard && startingPassword + values.requirepass !== '') return { error: REVIVES_REQUIREPASS };
+    return { lines: [...lines, [KEEP_PASSWORDS, ...dropped].join(' ')] };
   }
 
   /** Returns whether this node's files must give the cluster its first users. */

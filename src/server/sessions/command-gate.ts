@@ -114,6 +114,8 @@ export class CommandGate {
     const { accounts, table } = this.#server;
     const { account, transaction } = session;
     if (!session.authenticated && !accounts.isOpen) {
+      // A new member has answered these before it had data, and its cluster may have no password at all.
+      if (accounts.awaitsPassword && (spec.name === 'ping' || spec.name === 'info')) return undefined;
       if (!accounts.knowsUsers) return accounts.noUsersError;
       accounts.refreshesUsers(session);
       return Errors.noAuth;

@@ -58,6 +58,24 @@ test('a new password closes every node to the old one, and a snapshotter with th
   await until('the warning', () => /requirepass .* no longer applies/.test(set.log(1)));
 });
 
+test("without a cluster-secret, a snapshotter outlives a new password by its node's process password", async () => {
+  const set = await StatefulSet.make(2);
+  const store = ['--object-store', fs.mkdtempSync(`${set.dir}/bucket`)];
+  set.directives = (pod) => ['--cluster-secret', '', ...store, '--snapshotter', pod === 1 ? 'yes' : 'no'];
+  set.start(0, 1);
+  await set.voting(0, 1);
+  await until('the new password', async () => {
+    for (const login of ['default any', 'new'])
+      if ((await sendWith(set, 0, login, 'CONFIG SET requirepass new')) === 'OK') return true;
+    return false;
+  });
+  // The restart ends the connection that the snapshotter made while no password was needed.
+  await set.kill(1);
+  set.start(1);
+  await answers(set, 1, 'new', 'SET k 1', /^OK$/);
+  await answers(set, 1, 'new', 'SAVE', /^OK$/);
+});
+
 test('a witness and a member that was down refuse replaced logins, and their notes are encrypted', async () => {
   const set = await StatefulSet.make(3);
   const [keys, aclfile] = [`${set.dir}/keys`, `${set.dir}/users.acl`];

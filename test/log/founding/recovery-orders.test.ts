@@ -59,6 +59,7 @@ test.each(['parts out', 'rename', 'aside', 'parts in', 'identity in', 'remove'])
     initDataDir(dir, { ...init, clusterId: 'old' });
     fs.mkdirSync(path.join(dir, 'damaged-once'));
     fs.writeFileSync(path.join(dir, 'holdfast.conf'), '');
+    fs.writeFileSync(path.join(dir, 'lines.json'), 'noted');
     expect(installSuccessor(dir)).toBeUndefined();
     new EmptyDir(successorIn(dir), true).create({ ...init, clusterId: 'new' });
     const crash = (at: string): void => {
@@ -72,8 +73,22 @@ test.each(['parts out', 'rename', 'aside', 'parts in', 'identity in', 'remove'])
       dir,
       names.find((name) => name.startsWith('removed-'))!,
     );
-    expect(names.sort()).toEqual(['holdfast.conf', 'identity.copy.json', 'identity.json', 'log', path.basename(aside)]);
-    expect(fs.readdirSync(aside).sort()).toEqual(['damaged-once', 'identity.copy.json', 'identity.json', 'log']);
+    expect(names.sort()).toEqual([
+      'holdfast.conf',
+      'identity.copy.json',
+      'identity.json',
+      'lines.json',
+      'log',
+      path.basename(aside),
+    ]);
+    expect(fs.readdirSync(aside).sort()).toEqual([
+      'damaged-once',
+      'identity.copy.json',
+      'identity.json',
+      'lines.json',
+      'log',
+    ]);
+    expect(fs.readFileSync(path.join(dir, 'lines.json'), 'utf8')).toBe('noted');
     expect([readIdentity(dir).clusterId, readIdentity(aside).clusterId]).toEqual(['new', 'old']);
     const header = fs.readFileSync(path.join(dir, 'log/0000000001.log')).toString('latin1', 0, 200);
     expect(header).toContain('"clusterId":"new"');

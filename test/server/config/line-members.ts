@@ -1,5 +1,6 @@
 // Members whose configuration files a test edits, and which it restarts.
 import { expect } from 'vitest';
+import type { Alert } from '../../../src/base/alert.ts';
 import { EntryKind, makeEntry } from '../../../src/base/entry.ts';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import { REPLICATED_SETTING_NAMES } from '../../../src/base/replicated-settings.ts';
@@ -27,6 +28,7 @@ export class Members {
   version: number;
   lacksSharedItems = false;
   isRestored = false;
+  isNewMember = false;
   readonly #running = new Map<number, ManualNode>();
   readonly #log: Uint8Array[];
   #passedMs = 0;
@@ -54,10 +56,17 @@ export class Members {
     return this.#log.length;
   }
 
-  get alerts(): string[] {
+  get #alerts(): Alert[] {
     const services = [...this.#running.values()].flatMap(({ server }) => server.services);
-    const all = services.flatMap((service) => (service instanceof ChangedLines ? service.ownAlerts() : []));
-    return all.map(({ text }) => text).sort();
+    return services.flatMap((service) => (service instanceof ChangedLines ? service.ownAlerts() : []));
+  }
+
+  get alerts(): string[] {
+    return this.#alerts.map(({ text }) => text).sort();
+  }
+
+  get advice(): string {
+    return this.#alerts.map(({ advice }) => advice).join();
   }
 
   edit(id: number, lines: string): void {
@@ -76,7 +85,7 @@ export class Members {
       services: [
         ...SERVICES,
         () => ({ lacksSharedItems: () => this.lacksSharedItems }),
-        (server) => new ChangedLines(server, this.isRestored),
+        (server) => new ChangedLines(server, this),
         (server) => new LoginKeeper(server),
       ],
     };
@@ -107,6 +116,39 @@ export class Members {
     this.start(id);
     this.#log.push(...all);
     return this.#running.get(id)!;
+  }
+
+  /** Stops all members, and goes back to the first entries of the log as another cluster. Their notes stay. */
+  restore(entries = this.entries): void {
+    this.#running.clear();
+    this.#log.splice(entries);
+    Object.assign(this, { clusterId: `after-${this.clusterId}`, isRestored: true });
+  }
+
+  /** Starts a member on an empty directory. It has the log, but has met no member yet. */
+  replace(id: number, lines: string): ManualNode {
+    for (const file of [NOTE, '/data/logins.json']) this.filesOf(id).contents.delete(file);
+    this.isNewMember = true;
+    this.start(id, lines);
+    this.isNewMember = false;
+    return this.node(id);
+  }
+
+  /** Connects a member to another, and delivers its questions and their answers. */
+  meet(id: number, other: number): void {
+    this.node(id).server.peersMet([{ id: other, name: `n${other}`, machineVersion: this.version }]);
+    this.pass(STEP_MS);
+    this.#deliver(id, other);
+    this.#deliver(other, id);
+  }
+
+  #deliver(from: number, to: number): void {
+    const { outbox } = this.node(from);
+    for (const message of [...outbox]) {
+      if (message.type !== 'to-engine' || message.to !== to) continue;
+      outbox.splice(outbox.indexOf(message), 1);
+      this.node(to).server.fromEngine(from, message.payload);
+    }
   }
 
   lead(id: number): void {

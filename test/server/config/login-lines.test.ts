@@ -1,9 +1,10 @@
 // Edits of the aclfile, of `user` lines and of requirepass take effect at a restart, and undo no later change.
 import { describe, expect, test, vi } from 'vitest';
+import { MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { hashOf } from '../../../src/commands/acl/user.ts';
 import { CONNECT_MS_MAX } from '../../../src/server/sessions/last-logins.ts';
 import type { ManualNode } from '../manual-node.ts';
-import { Members, NOTE } from './line-members.ts';
+import { ignore, Members, NOTE } from './line-members.ts';
 
 const ACL = '/users.acl';
 const ALL = [1, 2, 3];
@@ -24,6 +25,22 @@ function replyOf(node: ManualNode, ...commands: string[]): string {
   client.send(...commands);
   node.clock.pass(CONNECT_MS_MAX + 100);
   return client.take().trimEnd().split('\r\n').at(-1)!.split(' ')[0]!;
+}
+
+/** Does the same for a login whose password is checked on another thread. */
+async function lateReplyOf(node: ManualNode, ...commands: string[]): Promise<string> {
+  const client = node.connect();
+  client.send(...commands);
+  let replies = '';
+  await vi.waitUntil(
+    () => {
+      node.clock.pass(CONNECT_MS_MAX + 100);
+      replies += client.take();
+      return replies.split('\r\n').length > commands.length;
+    },
+    { timeout: 20_000, interval: 5 },
+  );
+  return replies.trimEnd().split('\r\n').at(-1)!.split(' ')[0]!;
 }
 
 function write(members: Members, text: string, ids = ALL): void {
@@ -63,6 +80,15 @@ describe('an edit', () => {
     members.restart(2, EDITED);
     restartAll(members);
     expect(valid(members)).toEqual(['alice a2', 'carol c1', 'default root']);
+  });
+
+  test('a flag that is dropped removes its user, although a command has changed that before', () => {
+    const members = new Members(ALICE);
+    const flag = ['--user', 'bob', 'on', '>b1'];
+    members.restart(1, undefined, ...flag);
+    members.run('ACL', 'SETUSER', 'bob', '+get');
+    members.restart(1);
+    expect([valid(members).includes('bob b1'), members.alerts]).toEqual([false, []]);
   });
 
   test.each(['file', 'flag'])('a new requirepass in a %s changes the password on all nodes, and no right', (place) => {
@@ -217,11 +243,155 @@ test('ACL LOAD of a file without default revives no replaced requirepass, and ke
   members.run('ACL', 'SETUSER', 'default', 'resetpass');
   load(members, 1);
   expect(valid(members)).toEqual(['alice a1']);
+});
 
-  const other = withFile(ADMIN + ALICE, 'requirepass new');
-  write(other, ALICE);
-  load(other, 1);
-  expect(valid(other)).toEqual(['alice a1', 'default new']);
+test.each<[string, (members: Members) => void]>([
+  ['ACL SAVE and a restart', (members) => members.restart(1)],
+  ['ACL SAVE and ACL LOAD', (members) => load(members, 1)],
+])('ACL LOAD refuses to revive a requirepass when the line of default is gone after %s', (_, reread) => {
+  const members = withFile(ALICE, 'requirepass root');
+  members.set('requirepass', 'new');
+  expect(members.node(1).server.accounts.file!.save()).toBeUndefined();
+  reread(members);
+  write(members, ALICE);
+  expect(members.node(1).server.accounts.file!.load()).toEqual({ error: expect.stringMatching(/CONFIG SET/) });
+  members.node(1).server.config.set([['requirepass', 'new']], ignore);
+  members.commit(1);
+  load(members, 1);
+  expect(valid(members)).toEqual(['alice a1', 'default new']);
+});
+
+test('advice names ACL LOAD and ACL SAVE only on a node with an aclfile', () => {
+  const members = new Members(`requirepass first\n${ALICE}`);
+  members.edit(1, 'requirepass root');
+  members.set('requirepass', 'new');
+  members.restart(1);
+  expect(members.alerts).toHaveLength(2);
+  expect(members.advice).not.toMatch(/ACL (LOAD|SAVE)/);
+});
+
+describe('a restore', () => {
+  test('applies the edits that were made while all nodes were down, and no unchanged line', () => {
+    const members = withFile(ADMIN + ALICE + BOB + line('carol', 'c1'));
+    members.run('ACL', 'DELUSER', 'carol');
+    members.restore();
+    write(members, ADMIN + NEW_ALICE + line('carol', 'c1'));
+    members.start(1);
+    expect(['alice a1', 'bob b1'].map((login) => replyOf(members.node(1), `AUTH ${login}`))).not.toContain('+OK');
+    restartAll(members);
+    expect([valid(members), members.alerts]).toEqual([['alice a2', 'default root'], []]);
+  });
+
+  test.each(['before', 'after'])("takes a requirepass that was edited %s an intruder's change", (order) => {
+    const members = new Members('requirepass root');
+    if (order === 'before') for (const id of ALL) members.edit(id, 'requirepass new');
+    members.set('requirepass', 'evil');
+    members.restore();
+    restartAll(members, 'requirepass new');
+    expect([members.node(3).machine.users.default.state.passwords, members.alerts]).toEqual([[hashOf('new')], []]);
+  });
+
+  test('applies an edit to a value that the line has had before the moment', () => {
+    const members = withFile();
+    for (const text of [ADMIN + ALICE, ADMIN + ALICE + BOB]) {
+      write(members, text);
+      restartAll(members);
+    }
+    const moment = members.entries;
+    write(members, ADMIN + ALICE + line('bob', 'b2'));
+    restartAll(members);
+    members.restore(moment);
+    write(members, ADMIN + ALICE);
+    restartAll(members);
+    expect([valid(members), members.alerts]).toEqual([['alice a1', 'default root'], []]);
+  });
+
+  test('names a revocation that the backup lacks', () => {
+    const members = withFile();
+    const moment = members.entries;
+    write(members, ADMIN + ALICE);
+    restartAll(members);
+    members.restore(moment);
+    members.restart(1);
+    expect(members.alerts).toEqual([expect.stringMatching(/overruled by the restored users: user bob$/)]);
+  });
+
+  test('on empty disks names the users that differ from the files, until commands decide', () => {
+    const members = withFile(ALICE + BOB + line('carol', 'c1'), 'requirepass first');
+    members.set('requirepass', 'root');
+    members.restore();
+    for (const id of ALL) members.filesOf(id).contents.delete(NOTE);
+    write(members, NEW_ALICE + line('carol', 'c1'));
+    restartAll(members, `aclfile ${ACL}\nrequirepass new`);
+    members.restart(1);
+    expect(members.alerts).toEqual(ALL.map(() => expect.stringMatching(/: user alice, user bob, user default$/)));
+    expect(members.warnings.join()).toContain("the restored users differ from this node's files");
+    load(members, 1);
+    expect([valid(members), members.alerts]).toEqual([['alice a2', 'carol c1', 'default root'], []]);
+  });
+
+  test('to a moment before the upgrade refuses a revoked login, and is ready', () => {
+    const noted = withFile().filesOf(1).textOf(NOTE);
+    const members = new Members(`aclfile ${ACL}`, MACHINE_VERSION_FLOOR, { [ACL]: ADMIN + ALICE + BOB });
+    members.restore();
+    members.filesOf(1).contents.set(NOTE, noted);
+    write(members, ADMIN + ALICE);
+    members.restart(1);
+    const { accounts, options } = members.node(1).server;
+    expect([accounts.knowsUsers, options.config.lineKeeper?.isLogging]).toEqual([true, false]);
+    expect(members.alerts).toEqual([expect.stringMatching(/upgrade --finish: user bob$/)]);
+    members.start(1);
+    expect(replyOf(members.node(1), 'AUTH bob b1')).toMatch(/^-/);
+  });
+});
+
+describe('a replaced member without its requirepass', () => {
+  test("serves nobody until a member has answered, and then takes only the others' password", async () => {
+    const members = new Members('requirepass root');
+    const node = members.replace(1, '');
+    for (const command of ['DBSIZE', 'CONFIG SET requirepass mine', 'AUTH default any'])
+      expect(replyOf(node, command)).toMatch(/^-(LOADING|CLUSTERDOWN)/);
+    expect(replyOf(node, 'PING')).toBe('+PONG');
+    members.meet(1, 2);
+    expect([replyOf(node, 'PING'), await lateReplyOf(node, 'AUTH wrong')]).toEqual(['-NOAUTH', '-WRONGPASS']);
+    expect(await lateReplyOf(node, 'AUTH root')).toBe('+OK');
+    members.lead(1);
+    members.commit(1);
+    members.restart(1);
+    expect(members.node(1).server.accounts.isOpen).toBe(false);
+    expect(members.alerts).toEqual([expect.stringMatching(/n1 has lost logins.*user default$/)]);
+  });
+
+  test('closes the connections that it had let in before it had data', () => {
+    const members = new Members('requirepass root');
+    members.filesOf(1).contents.delete(NOTE);
+    members.edit(1, '');
+    members.isNewMember = true;
+    const client = members.startLoading(1, 0).connect();
+    members.meet(1, 2);
+    expect(client.closing).toBe(true);
+  });
+
+  test('does not believe a member that is asking too, and opens in a cluster without a password', () => {
+    const members = new Members('');
+    const [{ server }] = [members.replace(1, ''), members.replace(2, '')];
+    members.meet(1, 2);
+    expect(server.accounts.isOpen).toBe(false);
+    members.meet(1, 3);
+    expect(server.accounts.isOpen).toBe(true);
+  });
+
+  test('gets its line back, and the next change of the password counts on another member', () => {
+    const members = new Members('requirepass root');
+    members.replace(1, '');
+    members.meet(1, 2);
+    members.lead(1);
+    members.commit(1);
+    members.restart(1, 'requirepass root');
+    expect(members.alerts).toEqual([]);
+    members.restart(2, 'requirepass new');
+    expect([valid(members), members.alerts]).toEqual([['default new'], []]);
+  });
 });
 
 describe('an absence', () => {
@@ -285,18 +455,39 @@ describe('an absence', () => {
     expect(members.node(3).machine.users.isDefaultSet).toBe(false);
   });
 
-  test('an empty requirepass keeps the former password on its node, until a command drops it', () => {
+  test('an empty requirepass keeps the former password on its node, until a command drops it', async () => {
     const members = new Members('requirepass root');
     members.restart(1, 'requirepass ""');
     expect(members.alerts).toEqual([expect.stringMatching(/n1 has lost logins.*user default$/)]);
     members.start(1);
-    const replies = ['PING', 'AUTH wrong', 'AUTH root', 'AUTH wrong'].map((one) => replyOf(members.node(1), one));
+    const replies: string[] = [];
+    for (const one of ['PING', 'AUTH wrong', 'AUTH root', 'AUTH wrong'])
+      replies.push(await lateReplyOf(members.node(1), one));
     expect(replies).toEqual(['-NOAUTH', '-WRONGPASS', '+OK', '-WRONGPASS']);
     members.lead(1);
     members.set('requirepass', '');
     expect([members.alerts, members.node(1).server.accounts.isOpen]).toEqual([[], true]);
   });
 });
+
+test.each(['AUTH root', 'AUTH default root', 'HELLO 2 AUTH default root SETNAME me'])(
+  "a lost requirepass is sought off the engine's thread, also for %s",
+  async (login) => {
+    const members = withFile(ALICE, 'requirepass root');
+    members.start(1, `aclfile ${ACL}`);
+    const node = members.node(1);
+    const clients = ['AUTH wrong', login, 'AUTH other'].map((command) => {
+      const client = node.connect();
+      client.send(command);
+      return client;
+    });
+    expect(replyOf(node, 'AUTH alice a1')).toBe('+OK');
+    expect(clients.map(({ received }) => received)).toEqual(['', '', '']);
+    await lateReplyOf(node, 'AUTH last');
+    expect(clients.map(({ received }) => received.startsWith('-WRONGPASS'))).toEqual([true, false, true]);
+    expect(clients[1]!.take()).toMatch(/^[+*]/);
+  },
+);
 
 test('alerts read the files only while those have an error', () => {
   const members = withFile();
