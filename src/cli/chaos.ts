@@ -159,6 +159,7 @@ function sharedDirsOf(directives: readonly string[], hasBallast: boolean): Share
 
 interface Layout {
   readonly hasLinks: boolean;
+  readonly isOneCluster: boolean;
   /** True if the nodes read under the lease, which assumes that no clock stops. */
   readonly usesLease: boolean;
   /** Undefined if no node can be made sick. */
@@ -166,7 +167,8 @@ interface Layout {
 }
 
 /** Returns what the run lacks for this fault, if anything. */
-function lackOf(name: AnyFaultName, { hasLinks, sickDirs }: Layout): string | undefined {
+function lackOf(name: AnyFaultName, { hasLinks, isOneCluster, sickDirs }: Layout): string | undefined {
+  if (name === 'overload' && !isOneCluster) return 'one cluster, without --shards or --standby';
   if (isLinkFault(name) && !hasLinks) return `--standby, or --shards and the local address ${SECOND_HOST}`;
   if (!isSickFault(name)) return undefined;
   if (sickDirs === undefined)
@@ -244,7 +246,8 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
   const [shards, hasStandby] = [shape.shards, shape.standbyNodes > 0];
   const linkHost = await linkHostOf(shape);
   const workloads = workloadsOf(named, target !== undefined, shape);
-  const canSicken = process.platform === 'linux' && nodeCount >= 3 && shards === 0 && !hasStandby;
+  const isOneCluster = shards === 0 && !hasStandby;
+  const canSicken = process.platform === 'linux' && nodeCount >= 3 && isOneCluster;
   const sickDirs = canSicken ? sharedDirsOf(args, ballastBytes > 0) : undefined;
   const usesLease = takeOption([...args], 'read-consistency')?.toLowerCase() === 'lease';
   const options: RunOptions = {
@@ -253,7 +256,7 @@ export async function chaos(argv: readonly string[]): Promise<boolean> {
     faults:
       target !== undefined
         ? target.faults
-        : faultsOf(faults, { hasLinks: linkHost !== undefined, usesLease, sickDirs }),
+        : faultsOf(faults, { hasLinks: linkHost !== undefined, isOneCluster, usesLease, sickDirs }),
     workloads,
     ballastBytes,
   };

@@ -405,10 +405,10 @@ guarantee was violated. Writes report.html and run.sqlite.
   --seed N              selects the faults and commands (a random seed, which is printed)
   --faults LIST         any of kill, kill-leader, kill-all, pause, suspend, restart, transfer, isolate, one-way, ring, slow,
                         lossy, replace, wipe, disk-fails, disk-slow, clock, fatal-command, log-ahead; with --standby or --shards
-                        also link-cut, link-slow, link-narrow, link-lossy; with one cluster of three nodes or more on Linux also
-                        log-lags, log-slow, log-hangs, log-hangs-long, volume-freezes, engine-hangs, tier-slow, tier-hangs,
-                        store-slow, store-hangs, store-hangs-all, cut-off, cut-in, cut-out, output-unread, or sick for all of
-                        these; none: no faults (all)
+                        also link-cut, link-slow, link-narrow, link-lossy, and without them overload; with one cluster of three
+                        nodes or more on Linux also log-lags, log-slow, log-hangs, log-hangs-long, volume-freezes, engine-hangs,
+                        tier-slow, tier-hangs, store-slow, store-hangs, store-hangs-all, cut-off, cut-in, cut-out,
+                        output-unread, or sick for all of these; none: no faults (all)
   --workloads LIST      any of register, counter, append, bank, queue, once, set, hash, leaderboard, transactions, inventory, expiry,
                         changes, search (all)
   --ballast SIZE        write this much data before the first fault, and check it; nodes get more time to start (none)

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
+import { OVERLOAD_KEYS } from '../../src/cli/chaos/eager-clients.ts';
 import { FAULTS } from '../../src/cli/chaos/faults.ts';
 import { ChaosNodes } from '../../src/cli/chaos/nodes.ts';
 import { WORKLOAD_NAMES } from '../../src/cli/chaos/run.ts';
@@ -11,7 +12,7 @@ import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { has, needs } from '../lib/needs.ts';
 import { tempDir } from './lib/cluster.ts';
 import { runHoldfast } from './lib/node-process.ts';
-import { freePort } from './lib/ports.ts';
+import { freePort, freePorts } from './lib/ports.ts';
 
 const SECONDS = Number(process.env['CHAOS_SECONDS'] ?? 20);
 /** A busy machine takes long to start the nodes, and to judge what they have answered. */
@@ -59,6 +60,46 @@ test.for(['log-slow', 'volume-freezes', 'output-unread'])(
     const page = fs.readFileSync(path.join(dir, fs.readdirSync(dir)[0]!, 'report.html'), 'utf8');
     expect(page).toMatch(new RegExp(`id="service".*${fault} n\\d \\(leader\\).*(log line|/ready|undecided)`));
   },
+);
+
+test(
+  'overload only slows a cluster, and leaves no key behind',
+  async () => {
+    const dir = tempDir();
+    onTestFinished(() => removeWhole(dir));
+    const directives = ['--memory-limit', '512mb'];
+    const nodes = await ChaosNodes.start({ dir, nodes: 3, port: await freePorts(3), snapshots: false, directives });
+    onTestFinished(() => nodes.end());
+    await FAULTS.overload(nodes, new Prng(1), () => undefined);
+    expect(await nodes.askLeader('INFO', 'commandstats')).toMatch(/cmdstat_copy:calls=[1-9]/);
+    expect(await nodes.askLeader('EXISTS', ...OVERLOAD_KEYS)).toBe('0');
+  },
+  PATIENCE_MS,
+);
+
+test(
+  'a node that fails the clients of an overload is a violation',
+  async () => {
+    const dir = tempDir();
+    onTestFinished(() => removeWhole(dir));
+    const options = [
+      '--nodes',
+      '1',
+      '--faults',
+      'overload',
+      '--workloads',
+      'counter',
+      '--duration',
+      '5s',
+      '--dir',
+      dir,
+    ];
+    const limit = ['--client-output-buffer-limit', 'normal', '64kb', '0', '0'];
+    const { exit, output } = await runHoldfast(['chaos', ...options, ...limit], PATIENCE_MS);
+    expect(exit.code, output).toBe(1);
+    expect(output).toMatch(/VIOLATED all: overload: .*a client of n1 that pipelines large reads was disconnected/);
+  },
+  PATIENCE_MS + 10_000,
 );
 
 test('two shards break no promise while their slots move and their link is cut', async () => {

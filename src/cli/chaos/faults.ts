@@ -6,6 +6,7 @@ import { writeFatalCommand } from './fatal-command.ts';
 import { replaceMember, wipeMember } from './member-faults.ts';
 import type { Trouble } from './network.ts';
 import type { Changed, ChaosNodes, Cluster } from './nodes.ts';
+import { overload } from './overload.ts';
 import { leaveLogAhead } from './witness-faults.ts';
 
 /** Longest pause, longer than an election. */
@@ -197,6 +198,10 @@ export const FAULTS = {
     if (leader === undefined || nodes.serving.length === nodes.members.length) return;
     begins([leader]);
     await leaveLogAhead(nodes, leader);
+  },
+  async overload(nodes, _random, begins) {
+    begins(nodes.serving.map((_, node) => node));
+    await overload(nodes);
   },
   'disk-fails': (nodes, random, begins) =>
     runChanged(nodes, random, begins, {

@@ -81,7 +81,7 @@ export class ChaosRun implements Notes {
   readonly #options: RunOptions;
   readonly #nodes: Tested;
   readonly #history: HistoryFile;
-  readonly #recoveryMsMax: number;
+  #recoveryMsMax = RECOVERY_MS_MAX;
   /** Start of the run's duration; undefined while the workloads prepare, which may take seconds. */
   #startedMs: number | undefined;
   readonly findings = new Findings();
@@ -104,10 +104,15 @@ export class ChaosRun implements Notes {
     this.#options = options;
     this.#nodes = nodes;
     this.#history = history;
-    const loadingMs = loadingMsOf(options.ballastBytes);
-    this.#recoveryMsMax = RECOVERY_MS_MAX + loadingMs;
+    this.#allowLoading(loadingMsOf(options.ballastBytes));
+  }
+
+  /** Gives the nodes this much more time for each start from now on. */
+  #allowLoading(ms: number): void {
+    const nodes = this.#nodes;
+    this.#recoveryMsMax += ms;
     for (const group of 'groups' in nodes ? nodes.groups : [nodes])
-      if (group instanceof ChaosNodes) group.loadingMs = loadingMs;
+      if (group instanceof ChaosNodes) group.loadingMs += ms;
   }
 
   get elapsedMs(): number {
@@ -270,6 +275,8 @@ export class ChaosRun implements Notes {
       }
       if (struck.victims.length === 0) continue;
       this.#record(name, struck);
+      // A node that starts may have to replay the overload's writes.
+      if (name === 'overload') this.#allowLoading(1000 * Math.ceil((struck.toMs - struck.fromMs) / 1000));
       if (!(await this.#servesAfter(struck.shard, performance.now())))
         return this.violated({
           workload: 'all',

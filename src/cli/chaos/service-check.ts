@@ -43,13 +43,19 @@ function medianMs(writes: Writes, { fromMs, toMs }: Interval): number | undefine
   return quantile(Float64Array.from(within, (write) => write.toMs - write.fromMs).sort(), 0.5);
 }
 
-function longestGapMs(writes: Writes, { fromMs, toMs }: Interval): number {
+export function longestGapMs(writes: Writes, { fromMs, toMs }: Interval): number {
   const times = [fromMs, ...writes.map((write) => write.toMs).filter((ms) => ms > fromMs && ms < toMs), toMs];
   return greatest(times.map((ms, i) => ms - (times[i - 1] ?? ms)));
 }
 
 const overlapMs = (a: Interval, b: Interval): number =>
   Math.max(0, Math.min(a.toMs, b.toMs) - Math.max(a.fromMs, b.fromMs));
+
+/** Returns for how long the machine has stalled during the fault, by its own synced writes. */
+export const stalledMsOf = (machine: Writes, fault: Interval): number =>
+  machine
+    .filter(({ fromMs, toMs }) => toMs - fromMs >= STALL_MS)
+    .reduce((sum, write) => sum + overlapMs(write, fault), 0);
 
 const rounded = (ms: number): number => Math.round(ms * 10) / 10;
 
@@ -67,9 +73,7 @@ export function judgeService({ fault, baselines, healthy, sick, machine, mustSay
   const gapMs = greatest(healthy.map((writes) => longestGapMs(writes, fault)));
   const worst = healthy.map(medians).reduce((a, b) => (b.ratio > a.ratio ? b : a));
   const own = medians(machine);
-  const stalledMs = machine
-    .filter(({ fromMs, toMs }) => toMs - fromMs >= STALL_MS)
-    .reduce((sum, write) => sum + overlapMs(write, fault), 0);
+  const stalledMs = stalledMsOf(machine, fault);
   const isSickUnserved = longestGapMs(sick, { fromMs: fault.toMs - GAP_MS_MAX, toMs: fault.toMs }) >= GAP_MS_MAX - 1;
   const breaches = [
     gapMs > GAP_MS_MAX && {
