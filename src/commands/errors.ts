@@ -42,6 +42,7 @@ export const Errors = {
   watchLost:
     'TRYAGAIN this node has loaded newer data since the WATCH, and cannot tell whether the keys changed; the transaction has not run',
   watchBusy: 'TRYAGAIN other writes kept the watched keys from being checked; the transaction has not run',
+  unreadReplies: 'ERR too many replies of this connection are unsent: read them, and send the command again',
   skipped:
     'CLUSTERDOWN this node has skipped to a snapshot that may hold later writes of this connection; the command was not applied',
 } as const;

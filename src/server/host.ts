@@ -59,6 +59,7 @@ import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, ExecPreparer, OtherProtocol, Service } from './service.ts';
+import type { ReplyForecasts } from './sessions/reply-forecast.ts';
 import type { Blocked, SessionView } from './sessions/session-view.ts';
 import type { StalledWriters } from './sessions/stalled-writers.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
@@ -351,7 +352,10 @@ export interface ServerHost extends ServerApi {
   readonly memoryPeakAtMs: number;
   /** Longest pauses of the two threads; undefined in a simulated node. */
   readonly stalls: NodeStalls | undefined;
+  readonly forecasts: ReplyForecasts;
   readonly clientMemory: {
+    /** Length above which a reply is refused. */
+    readonly replyBytesMax: number;
     hold(session: SessionView): void;
     grew(bytes: number): void;
     closesForOutput(session: SessionView, gathering?: number): boolean;

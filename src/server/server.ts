@@ -75,6 +75,7 @@ import { ConnectionAdmission } from './sessions/connection-admission.ts';
 import { Gates } from './sessions/gates.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
+import { ReplyForecasts } from './sessions/reply-forecast.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
@@ -138,6 +139,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   services: readonly Service[] = [];
   readonly checks = new ActiveList<CommandCheck>();
   readonly gates: Gates = new Gates(this);
+  readonly forecasts: ReplyForecasts = new ReplyForecasts(this);
   readonly observers = new ActiveList<ApplyObserver>();
   readonly availability: Availability;
   readonly turnAway: TurnAway = new TurnAway(this);

@@ -88,6 +88,7 @@ export class BlockedClients {
     const client = this.#server.sessions.get(session);
     // The client may be gone, or this node may have given up on its command.
     if (client === undefined || client.closing || !client.order.owes(sequence)) return this.closed(session);
+    client.order.blocked();
     if (client.inputHasEnded) return client.close();
     if (this.#isLeaving) return this.#end(session, slot, UnblockReason.lost);
     if (timeoutMs > 0) this.#time(session, slot, timeoutMs);

@@ -14,6 +14,7 @@ export type Stage = (typeof STAGES)[number];
 export interface GatedSession extends SessionView {
   readonly input: { readonly isOutputFull: boolean; readonly isPostponed: boolean };
   readonly reads: { stallsWrite(): boolean };
+  readonly forecast: { stalls(spec: CommandSpec, args: Args): boolean };
   readonly runner: { stalls(spec: CommandSpec | undefined): boolean; awaitsCounts(): boolean };
   readonly tries: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
   readonly catchUp: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
@@ -88,6 +89,7 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
     stalls: (session) => !session.order.idle,
   },
   { name: 'reads', stage: 'write', stalls: (session) => session.reads.stallsWrite() },
+  { name: 'reply-size', stage: 'write', stalls: (session, spec, args) => session.forecast.stalls(spec, args) },
   {
     name: 'log',
     stage: 'write',

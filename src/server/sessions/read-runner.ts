@@ -11,7 +11,7 @@ import type { SessionView } from './session-view.ts';
 import type { TransactionRunner } from './transaction-runner.ts';
 import { NOT_ADMITTED, type Ticket, type WaitingReads } from './waiting-reads.ts';
 
-type Host = Pick<ServerHost, 'local' | 'tracking'>;
+type Host = Pick<ServerHost, 'forecasts' | 'local' | 'tracking'>;
 
 /** Arguments of waiting reads that a connection keeps room for. */
 const ARGUMENTS_KEPT = 128;
@@ -55,13 +55,27 @@ export class ReadRunner {
   #runLater(spec: CommandSpec, bytes: Uint8Array, silent: boolean, waiting: Ticket | number): void {
     const session = this.#session;
     const { db } = session;
-    this.#reads.run(waiting, silent, (reply, timeMs) => {
-      const args = this.#args ?? new Args();
-      assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
-      this.#args = args.count <= ARGUMENTS_KEPT ? args : undefined;
-      const metExpired = this.#server.local.runRead(session, spec, args, reply, timeMs, db);
-      args.reset(NO_BYTES);
-      return metExpired;
+    const { forecasts, local } = this.#server;
+    this.#reads.run(waiting, silent, {
+      attempt: (reply, timeMs) => {
+        const args = this.#parse(bytes);
+        const metExpired = local.runRead(session, spec, args, reply, timeMs, db);
+        args.reset(NO_BYTES);
+        return metExpired;
+      },
+      size: () => {
+        const args = this.#parse(bytes);
+        const size = forecasts.sizeOf(spec, args, db);
+        args.reset(NO_BYTES);
+        return size;
+      },
     });
+  }
+
+  #parse(bytes: Uint8Array): Args {
+    const args = this.#args ?? new Args();
+    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a waiting read must parse again');
+    this.#args = args.count <= ARGUMENTS_KEPT ? args : undefined;
+    return args;
   }
 }

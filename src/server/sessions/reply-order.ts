@@ -18,6 +18,7 @@ import type { Reply } from '../../resp/reply.ts';
 import type { CommandStat } from '../info/stats.ts';
 import { LateReplies, takeBytes } from './late-replies.ts';
 import { PendingStats } from './pending-stats.ts';
+import type { ReplyForecast } from './reply-forecast.ts';
 
 /** Limits above which the input waits for a reply. */
 const PENDING_MAX = 1024;
@@ -38,6 +39,8 @@ export interface PendingReply {
    * as in Redis.
    */
   readonly isDeleting?: () => boolean;
+  /** Returns the length that the reply of a read is expected to have. */
+  readonly expectedBytes?: (() => number) | undefined;
 }
 
 /** Consecutive replies known before their turn. */
@@ -47,6 +50,7 @@ interface ReadyReply extends PendingReply {
 
 export interface ReplyOrderHost {
   readonly writer: ReplyWriter;
+  readonly forecast: ReplyForecast;
   /** Protocol for commands read from now on. */
   readonly protocol: 2 | 3;
   newWriter(): ReplyWriter;
@@ -81,9 +85,10 @@ export class ReplyOrder {
   /** Pushes to send after the next reply. */
   readonly #pushesBehind: Uint8Array[] = [];
   readonly #pendingStats = new PendingStats();
-  /** Start of the write being applied, −1: not timed; and the error replies before it. */
+  /** Start of the write being applied, −1: not timed; and the error replies and pending bytes before it. */
   #applyStartMs = -1;
   #errorsBefore = 0;
+  #bytesBefore = 0;
   #advancing = false;
   /** Replies that have had their turn, and are not known yet. They do not count for `idle`. */
   late: LateReplies | undefined;
@@ -152,8 +157,28 @@ export class ReplyOrder {
   next(stat: CommandStat | undefined, silent: boolean): number {
     const sequence = ++this.#sent;
     this.#pendingStats.push(stat);
+    this.#host.forecast.sent(sequence);
     if (silent) (this.#silent ??= new Set()).add(sequence);
     return sequence;
+  }
+
+  /**
+   * Returns the bytes expected for the reads that wait behind the last write, each with `leastBytes` or more. Stops
+   * counting beyond `enoughBytes`.
+   */
+  expectedBehindLastWrite(leastBytes: number, enoughBytes: number): number {
+    let bytes = 0;
+    for (let i = this.#pending.length - 1; i >= 0 && bytes <= enoughBytes; i--) {
+      const { after, expectedBytes } = this.#pending[i]!;
+      if (after !== this.#sent) break;
+      if (expectedBytes !== undefined) bytes += Math.max(leastBytes, expectedBytes());
+    }
+    return bytes;
+  }
+
+  /** Notes that the first unanswered write has found nothing, and waits. */
+  blocked(): void {
+    this.#host.forecast.ended(this.#answered + 1, 0);
   }
 
   wait(pending: PendingReply): void {
@@ -280,6 +305,7 @@ export class ReplyOrder {
     const stat = this.#pendingStats.of(sequence);
     this.#applyStartMs = stat?.timesNext === true ? this.#host.monotonicMs() : -1;
     this.#errorsBefore = this.#host.writer.errors;
+    this.#bytesBefore = this.#host.writer.pendingBytes;
     return this.#writerOf(sequence);
   }
 
@@ -290,7 +316,7 @@ export class ReplyOrder {
     const startMs = this.#applyStartMs;
     const failed = this.#host.writer.errors > this.#errorsBefore;
     this.#pendingStats.of(sequence)?.count(startMs < 0 ? -1 : this.#host.monotonicMs() - startMs, failed);
-    this.#answerUpTo(sequence);
+    this.#answerUpTo(sequence, this.#host.writer.pendingBytes - this.#bytesBefore);
     if (this.#pending.length > 0 || this.#failures !== undefined) this.advance();
     return true;
   }
@@ -360,10 +386,11 @@ export class ReplyOrder {
     if (this.#failures?.size === 0) this.#failures = undefined;
     this.#pendingStats.of(sequence)?.count(-1, true);
     this.#writerOf(sequence).error(error);
-    this.#answerUpTo(sequence);
+    this.#answerUpTo(sequence, 0);
   }
 
-  #answerUpTo(sequence: number): void {
+  #answerUpTo(sequence: number, replyBytes: number): void {
+    this.#host.forecast.ended(sequence, replyBytes);
     this.#answered = sequence;
     this.#silent?.delete(sequence);
     this.#pendingStats.answered(sequence);

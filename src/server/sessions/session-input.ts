@@ -81,6 +81,7 @@ export class SessionInput {
     if (this.#isRunning || session.closing) return;
     const { decoder, traffic } = session;
     this.#isRunning = true;
+    session.reads.resume();
     session.reads.requireAdmission();
     decoder.authenticated = session.authenticated || this.#server.accounts.isOpen;
     this.#outputRoom = session.outputAllowance - session.socket.bufferedBytes;

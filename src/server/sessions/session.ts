@@ -34,6 +34,7 @@ import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
 import { Dispatcher } from './dispatcher.ts';
 import type { Gates } from './gates.ts';
+import { ReplyForecast } from './reply-forecast.ts';
 import { ReplyOrder, type ReplyOrderHost } from './reply-order.ts';
 import { SessionInput } from './session-input.ts';
 import { LISTENING_MODES } from './session-modes.ts';
@@ -104,6 +105,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   readonly order: ReplyOrder = new ReplyOrder(this);
   readonly reads: WaitingReads = new WaitingReads(this, this.order);
+  readonly forecast: ReplyForecast;
   readonly input: SessionInput;
   readonly #dispatcher: Dispatcher;
   readonly #timer: RequestTimer;
@@ -115,6 +117,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
 
   constructor(server: ServerHost & { readonly gates: Gates }, id: number, socket: ClientSocket) {
     this.#server = server;
+    this.forecast = new ReplyForecast(this, server.forecasts);
     this.runner = new TransactionRunner(this, server, this.order, this.reads);
     this.#timer = new RequestTimer(server.stats.requests, this.reads, this.order);
     this.#dispatcher = new Dispatcher(this, server, this.#timer);
@@ -174,14 +177,30 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   // --- output
 
   get waitsForReader(): boolean {
-    return this.heldBy === 'output' || this.socket.bufferedBytes > this.outputAllowance;
+    return this.#waitsForRoom || this.socket.bufferedBytes > this.outputAllowance;
+  }
+
+  get #waitsForRoom(): boolean {
+    return this.heldBy === 'output' || this.reads.waitForRoom;
+  }
+
+  get isOutputFull(): boolean {
+    return this.writer.pendingBytes + (this.order.late?.bytes ?? 0) + this.socket.bufferedBytes > this.outputAllowance;
+  }
+
+  get isOutputOverrun(): boolean {
+    return this.unsentBytes + this.socket.bufferedBytes > this.#server.clientMemory.replyBytesMax;
+  }
+
+  awaitRoom(): void {
+    this.#server.resumeSoon(this);
   }
 
   /** Sets how much may wait for the kernel, and continues if commands waited for that. */
   allowOutput(bytes: number): void {
     this.outputAllowance = bytes;
     this.input.balance();
-    if (this.heldBy === 'output') this.input.run();
+    if (this.#waitsForRoom) this.input.run();
   }
 
   /** Returns the writer for the next reply. */
@@ -436,6 +455,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   #becomeClosed(): void {
     this.#state = transitionToClosed(this.#state);
     this.input.closed();
+    this.forecast.closed();
   }
 
   get info(): ClientInfo {

@@ -15,13 +15,14 @@ import type { Watch } from '../../engine/machine/watch-table.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
 import { QueuedCounts } from './queued-counts.ts';
+import type { ReplySize } from './reply-forecast.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { SessionView } from './session-view.ts';
 import { execAbortError, type QueuedCommands, recordError } from './transaction.ts';
-import { LINEARIZABLE, NOT_ADMITTED, type WaitingReads } from './waiting-reads.ts';
+import { LINEARIZABLE, NOT_ADMITTED, type WaitingRead, type WaitingReads } from './waiting-reads.ts';
 import { type ExecHost, logExec, replyStopped, WatchedExec } from './watched-exec.ts';
 
-type Host = ExecHost & Pick<ServerHost, 'local' | 'pubsub' | 'stats'>;
+type Host = ExecHost & Pick<ServerHost, 'forecasts' | 'local' | 'pubsub' | 'stats'>;
 
 /** Commands that end or use WATCHes. */
 const AFTER_WATCH: readonly string[] = ['exec', 'discard', 'unwatch'];
@@ -88,11 +89,12 @@ export class TransactionRunner {
       to.ok();
       return false;
     };
-    this.#read(LINEARIZABLE, reply, silent, attempt, () => {
+    const failed = (): void => {
       this.#watching--;
       // A MULTI that was read meanwhile relies on this WATCH.
       if (transaction.active) transaction.abort();
-    });
+    };
+    this.#read(LINEARIZABLE, reply, silent, { attempt, failed });
   }
 
   readonly #openWatch = (): Watch => {
@@ -160,26 +162,21 @@ export class TransactionRunner {
     if (this.#server.local.preparer?.isNeededFor(queued) === true) this.waitForAll();
     const run = (to: Reply, timeMs: number): boolean =>
       this.#server.local.runReadOnlyExec(session, queued, to, timeMs, db);
-    if (queued.watch === undefined) return this.#read(session.readConsistency, reply, silent, run);
+    const size = (): ReplySize | undefined => this.#server.forecasts.sizeOfQueue(queued, db);
+    if (queued.watch === undefined) return this.#read(session.readConsistency, reply, silent, { attempt: run, size });
     const attempt = (to: Reply, timeMs: number): boolean => {
       const metExpired = run(to, timeMs);
       if (!metExpired) this.#execEnded();
       return metExpired;
     };
-    this.#read(LINEARIZABLE, reply, silent, attempt, () => this.#execEnded());
+    this.#read(LINEARIZABLE, reply, silent, { attempt, failed: () => this.#execEnded() });
   }
 
-  /** Runs `attempt` now if the level and the order of replies allow it, and otherwise as `WaitingReads.run` does. */
-  #read(
-    level: ReadConsistency,
-    reply: Reply,
-    silent: boolean,
-    attempt: (reply: Reply, timeMs: number) => boolean,
-    failed?: () => void,
-  ): void {
+  /** Runs a read now if the level and the order of replies allow it, and otherwise as `WaitingReads.run` does. */
+  #read(level: ReadConsistency, reply: Reply, silent: boolean, read: WaitingRead): void {
     const timeMs = this.#order.idle ? this.#reads.admitOne(level) : NOT_ADMITTED;
-    if (timeMs === NOT_ADMITTED) this.#reads.run(this.#reads.take(level), silent, attempt, failed);
-    else if (attempt(reply, timeMs)) this.#reads.run(timeMs, silent, attempt, failed);
+    if (timeMs === NOT_ADMITTED) this.#reads.run(this.#reads.take(level), silent, read);
+    else if (read.attempt(reply, timeMs)) this.#reads.run(timeMs, silent, read);
     else this.#reads.ranAtOnce();
   }
 }

@@ -126,6 +126,10 @@ export class Transaction {
     return this.#queued.subarray(0, this.bytes);
   }
 
+  get queued(): Pick<QueuedCommands, 'bytes' | 'specs'> {
+    return { bytes: this.queuedBytes, specs: this.#specs };
+  }
+
   get watchedCount(): number {
     return this.#watchedNames.size;
   }

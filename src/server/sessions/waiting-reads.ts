@@ -5,11 +5,15 @@
 // A ticket serves all reads of its level among the bytes that had arrived when it was taken: it is newer than every
 // write that was acknowledged before they were sent. So a pipeline that mixes reads and writes waits for one round, and
 // its writes then share an entry. Each read still runs in its place between the connection's writes.
+//
+// A read runs only while the connection has room for output. The exception is one with a later write under way, since
+// apply waits for no client. reply-forecast.ts holds such a write back if the reads before it look large.
 import type { ClientTraffic, ReadConsistency } from '../../commands/api.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { ReadTicket } from '../../engine/reads.ts';
 import type { Reply } from '../../resp/reply.ts';
+import type { ReplySize } from './reply-forecast.ts';
 import type { ReplyOrder } from './reply-order.ts';
 
 export const LINEARIZABLE: ReadConsistency = { kind: 'linearizable' };
@@ -44,6 +48,21 @@ export interface WaitingReadsHost {
   /** Returns whether the connection is closed instead of answering a read with this error. */
   hangsUpFor(error: string): boolean;
   hangUp(): void;
+  /** True while the client must read before it gets more replies. */
+  readonly isOutputFull: boolean;
+  /** True if the unsent replies are so long that the connection would soon be closed. */
+  readonly isOutputOverrun: boolean;
+  /** Has `resume` called once the connection may have room for output. */
+  awaitRoom(): void;
+}
+
+export interface WaitingRead {
+  /** Writes the reply, or returns true if it has met expired keys. */
+  readonly attempt: (reply: Reply, timeMs: number) => boolean;
+  /** Returns the size that the reply would have now; undefined if it is small. */
+  readonly size?: () => ReplySize | undefined;
+  /** Called if the answer is an error. */
+  readonly failed?: () => void;
 }
 
 export class WaitingReads {
@@ -59,6 +78,8 @@ export class WaitingReads {
   /** Reads of this connection so far, queued or not, and those of them that are answered. */
   sent = 0;
   answered = 0;
+  /** True while the next reply is that of a read which waits only for room for output. */
+  waitForRoom = false;
 
   constructor(host: WaitingReadsHost, order: ReplyOrder) {
     this.#host = host;
@@ -67,9 +88,14 @@ export class WaitingReads {
 
   /** Returns whether a write must wait. The ticket is then hurried, so that the write may still join the open batch. */
   stallsWrite(): boolean {
-    if (this.#unresolved === 0) return false;
+    if (this.#unresolved === 0) return this.waitForRoom;
     this.#host.engine.reads.hurry();
     return true;
+  }
+
+  /** Runs the reads that have waited for room, as far as there is some now. */
+  resume(): void {
+    if (this.waitForRoom) this.#order.advance();
   }
 
   /** Requires a new admission: a new run over the input begins, or a command may have changed what reads may see. */
@@ -155,18 +181,12 @@ export class WaitingReads {
   }
 
   /**
-   * Queues `attempt` until its ticket is good or, if `waiting` is the time by which the read was judged, until the
-   * expired keys that it met are deleted. `attempt` returns true if it met more of them: it runs again, judged at the
-   * same time, once they are deleted. If later writes are under way, it can't wait for that, or they would be answered
-   * and seen first. Then it is judged by the log's time, by which every expired key is gone. `failed` is called if the
-   * answer is an error.
+   * Queues a read until its ticket is good or, if `waiting` is the time by which the read was judged, until the
+   * expired keys that it met are deleted. If it meets more of them, it runs again, judged at the same time, once they
+   * are deleted. If later writes are under way, it can't wait for that, or they would be answered and seen first. Then
+   * it is judged by the log's time, by which every expired key is gone.
    */
-  run(
-    waiting: Ticket | number,
-    silent: boolean,
-    attempt: (reply: Reply, timeMs: number) => boolean,
-    failed?: () => void,
-  ): void {
+  run(waiting: Ticket | number, silent: boolean, { attempt, failed, size }: WaitingRead): void {
     const host = this.#host;
     const { protocol } = host;
     const order = this.#order;
@@ -175,6 +195,7 @@ export class WaitingReads {
     const judged = typeof waiting === 'number';
     let deleting = false;
     let failure: string | undefined;
+    let expected: ReplySize | undefined;
     const giveUp = (error: string): void => {
       this.answered++;
       failed?.();
@@ -193,6 +214,8 @@ export class WaitingReads {
     };
     if (judged) waitForDeletion();
     const run = (): boolean => {
+      const hasWaitedForRoom = this.waitForRoom;
+      this.waitForRoom = false;
       if (deleting) return false;
       // A snapshot may contain the later writes, and the state before them is gone.
       const isOvertaken = order.sent > after && host.engine.takeovers !== takeovers;
@@ -210,16 +233,31 @@ export class WaitingReads {
       }
       const { reads, machine } = host.engine;
       if (!judged && !reads.mayServe(waiting.ticket)) return false;
+      if (!silent && host.isOutputFull) {
+        if (order.sent === after) {
+          this.waitForRoom = true;
+          if (!hasWaitedForRoom) host.awaitRoom();
+          return false;
+        }
+        if (host.isOutputOverrun) {
+          giveUp(Errors.unreadReplies);
+          return true;
+        }
+      }
       const timeMs = order.sent > after ? machine.timeMs : judged ? waiting : waiting.ticket.timeMs;
-      if (attempt(host.writerFor(silent, protocol), timeMs)) {
+      const reply = host.writerFor(silent, protocol);
+      const bytesBefore = reply.pendingBytes ?? 0;
+      if (attempt(reply, timeMs)) {
         waitForDeletion();
         return false;
       }
+      expected?.measured((reply.pendingBytes ?? 0) - bytesBefore);
       this.answered++;
       host.sawState();
       return true;
     };
     this.sent++;
-    order.wait({ after, run, giveUp, isDeleting: () => deleting });
+    const expectedBytes = silent || size === undefined ? undefined : () => (expected = size())?.bytes ?? 0;
+    order.wait({ after, run, giveUp, isDeleting: () => deleting, expectedBytes });
   }
 }
