@@ -21,6 +21,22 @@ interface Needs {
 export const AT_REST: Needs = { nodeBytes: 100 * MiB, snapshotterBytes: 65 * MiB, factor: 1 };
 const UNDER_LOAD: Needs = { nodeBytes: 240 * MiB, snapshotterBytes: 100 * MiB, factor: 1.1 };
 
+/** Share of the memory that is set aside for the input and the unsent replies of all connections, and its bounds. */
+const CONNECTIONS_SHARE = 1 / 32;
+/** The fixed memory for load includes this much. */
+const CONNECTIONS_BYTES_MIN = 16 * MiB;
+const CONNECTIONS_BYTES_MAX = 1 * GiB;
+/** Share of the memory left by the data that connections may borrow. A value is in its command and in the data. */
+const BORROWED_SHARE = 3 / 4;
+
+/** Bounds of a connection's allowance, which is also the most that one read takes from its socket. */
+export const ALLOWANCE_BYTES_MIN = 512;
+export const ALLOWANCE_BYTES_MAX = 64 * KiB;
+/** Allowances that a connection takes when it is held back: a command that waits, and one read behind it. */
+const ALLOWANCES_HELD = 3;
+/** Share of the budget for one allowance of each connection. */
+const ALLOWANCES_SHARE = 1 / 4 / ALLOWANCES_HELD;
+
 /** Memory limit below which a node spends processor time to keep its heaps small. */
 export const SMALL_LIMIT_BYTES = 2 * GiB;
 
@@ -71,24 +87,71 @@ const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB))
 
 const copiesWith = (snapshotter: SnapshotterBeside): number => (snapshotter === 'replay' ? 2 : 1);
 
-/** Returns the memory for a node with these data, and its snapshotter. */
-export function neededBytes(dataBytes: number, snapshotter: SnapshotterBeside, needs = UNDER_LOAD): number {
+/** Returns the memory that a node with so much sets aside for its connections. */
+const connectionsBytesOf = (memoryBytes: number): number =>
+  Math.min(CONNECTIONS_BYTES_MAX, Math.max(CONNECTIONS_BYTES_MIN, Math.floor(memoryBytes * CONNECTIONS_SHARE)));
+
+/** Returns the memory beyond that which the least allowances of so many clients need. */
+const manyClientsBytesOf = (memoryBytes: number, maxClients: number): number =>
+  Math.max(0, maxClients * ALLOWANCES_HELD * ALLOWANCE_BYTES_MIN - connectionsBytesOf(memoryBytes));
+
+/** Returns the memory for a node with these data and its snapshotter, but without its connections' share. */
+function baseBytes(dataBytes: number, snapshotter: SnapshotterBeside, needs: Needs): number {
   const fixedBytes = needs.nodeBytes + (snapshotter === 'none' ? 0 : needs.snapshotterBytes);
   return fixedBytes + copiesWith(snapshotter) * Math.ceil(needs.factor * dataBytes);
 }
 
+/** Returns the memory for a node with these data, its connections and its snapshotter. */
+export function neededBytes(dataBytes: number, snapshotter: SnapshotterBeside, needs = UNDER_LOAD): number {
+  const bytes = baseBytes(dataBytes, snapshotter, needs);
+  if (needs !== UNDER_LOAD) return bytes;
+  const restBytes = bytes - CONNECTIONS_BYTES_MIN;
+  return restBytes + connectionsBytesOf(restBytes / (1 - CONNECTIONS_SHARE));
+}
+
+/**
+ * Returns the budget of all connections: the memory that is set aside for them, and most of what the data and
+ * `otherBytes` leave free.
+ */
+export function budgetBytesOf(
+  memoryBytes: number,
+  dataBytes: number,
+  otherBytes: number,
+  snapshotter: SnapshotterBeside,
+  maxClients: number,
+): number {
+  const ownBytes = connectionsBytesOf(memoryBytes) + manyClientsBytesOf(memoryBytes, maxClients);
+  const takenBytes = baseBytes(dataBytes, snapshotter, UNDER_LOAD) - CONNECTIONS_BYTES_MIN + ownBytes + otherBytes;
+  return ownBytes + wholeMiB(BORROWED_SHARE * (memoryBytes - takenBytes));
+}
+
+/** Returns the allowance of each of so many connections: a power of two. */
+export function allowanceBytesOf(budgetBytes: number, connections: number): number {
+  const bytes = (ALLOWANCES_SHARE * budgetBytes) / Math.max(1, connections);
+  return bytes >= ALLOWANCE_BYTES_MAX
+    ? ALLOWANCE_BYTES_MAX
+    : Math.max(ALLOWANCE_BYTES_MIN, 2 ** (31 - Math.clz32(bytes)));
+}
+
 /** Returns the most data that fit into this memory under load, in whole MiB; 0 if none do. */
-export function fittingBytes(memoryBytes: number, snapshotter: SnapshotterBeside): number {
-  return wholeMiB((memoryBytes - neededBytes(0, snapshotter)) / copiesWith(snapshotter) / UNDER_LOAD.factor);
+export function fittingBytes(memoryBytes: number, snapshotter: SnapshotterBeside, otherBytes = 0): number {
+  const fixedBytes = baseBytes(0, snapshotter, UNDER_LOAD) - CONNECTIONS_BYTES_MIN + connectionsBytesOf(memoryBytes);
+  return wholeMiB((memoryBytes - fixedBytes - otherBytes) / copiesWith(snapshotter) / UNDER_LOAD.factor);
 }
 
 /**
  * Returns the memory ceiling under this limit; 0 stands for none in both. `checkBytes`: memory that a snapshotter
  * without a copy of the data needs to check a snapshot, beyond its usual.
  */
-export function ceilingBytesOf(limitBytes: number, snapshotter: SnapshotterBeside, checkBytes = 0): number {
+export function ceilingBytesOf(
+  limitBytes: number,
+  snapshotter: SnapshotterBeside,
+  checkBytes = 0,
+  maxClients = 0,
+): number {
   if (limitBytes === 0) return 0;
-  const fitting = fittingBytes(limitBytes - (snapshotter === 'node' ? checkBytes : 0), snapshotter);
+  const otherBytes = (snapshotter === 'node' ? checkBytes : 0) + manyClientsBytesOf(limitBytes, maxClients);
+  const fitting = fittingBytes(limitBytes, snapshotter, otherBytes);
   return Math.max(MiB, wholeMiB(limitBytes * CEILING_SHARE_MIN), fitting);
 }
 

@@ -75,7 +75,17 @@ export class TlsAcceptor {
     socket.on('error', () => this.#drop(addresses));
     socket.on('close', () => this.#left(addresses, socket));
     this.#entering.set(addresses, { socket, timer: setTimeout(late, handshakeMsMax) });
-    this.#serverNow().emit('connection', socket);
+    if (this.#options.directive === 'tls-cluster') this.#serverNow().emit('connection', socket);
+    else socket.once('readable', () => this.#beginWithSmallBuffers(socket));
+  }
+
+  /**
+   * Begins the handshake of a client whose first bytes have arrived. node:tls then sizes its buffers by those, and reads
+   * about one record at a time. Otherwise each connection would keep 64 KiB for good, and decrypt as much when paused.
+   */
+  #beginWithSmallBuffers(socket: Socket): void {
+    if (socket.destroyed || socket.readableLength === 0) socket.destroy();
+    else this.#serverNow().emit('connection', socket);
   }
 
   /** Forgets this socket's handshake. Another one may have its addresses by now. */

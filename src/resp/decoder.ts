@@ -44,6 +44,8 @@ const HEADROOM_BYTES = 64;
  * clients.
  */
 const WHOLE_FROM_BYTES = 8 * MiB;
+/** Memory for the start and the end of an argument. */
+const OFFSETS_BYTES = 8;
 /** Alignment of words. */
 const WORD_BYTES = 4;
 
@@ -76,8 +78,9 @@ export type CommandSource = Pick<
   | 'giveAway'
   | 'memoryBytes'
   | 'next'
+  | 'wantedBytes'
 > &
-  Partial<Pick<RequestDecoder, 'unread'>>;
+  Partial<Pick<RequestDecoder, 'skipCommand' | 'unread'>>;
 
 /** States of the state machine. */
 const Stage = {
@@ -137,6 +140,8 @@ export class RequestDecoder {
   #starts = new Int32Array(0);
   #ends = new Int32Array(0);
   #count = 0;
+  /** True while the rest of a refused command is dropped. The carry then holds only the current line. */
+  #isSkipping = false;
 
   constructor(limits: DecoderLimits) {
     assert(limits.queryBufferBytesMax <= OFFSET_MAX, 'query buffer offsets are 32-bit');
@@ -156,9 +161,32 @@ export class RequestDecoder {
   get memoryBytes(): number {
     return (
       Math.min(this.#carry.length, Math.max(this.#used, LARGE_COMMAND_BYTES)) +
-      this.#starts.length * 8 +
+      this.#starts.length * OFFSETS_BYTES +
       (this.#sourceIsOwn ? this.#source.length : 0)
     );
+  }
+
+  /** Memory that the incomplete command needs, by the lengths that it has announced so far. */
+  get wantedBytes(): number {
+    if (this.#stage === Stage.idle || this.#isSkipping) return 0;
+    return this.#used + this.#bulkMissing + this.#count * OFFSETS_BYTES;
+  }
+
+  /**
+   * Frees the incomplete command, and drops its rest as it arrives: `next` goes on with the command behind it. Returns
+   * false, and does nothing, unless the decoder is within the arguments of a multibulk.
+   */
+  skipCommand(): boolean {
+    if (this.#stage !== Stage.bulk && this.#stage !== Stage.lengthLine) return false;
+    const line = this.#stage === Stage.bulk ? EMPTY : this.#carry.slice(this.#lineStart, this.#used);
+    this.#dropCarry();
+    this.#carry = line;
+    this.#used = line.length;
+    this.#lineStart = this.#count = 0;
+    this.#starts = new Int32Array(0);
+    this.#ends = new Int32Array(0);
+    this.#isSkipping = true;
+    return true;
   }
 
   /**
@@ -243,10 +271,12 @@ export class RequestDecoder {
     this.#used = 0;
     this.#count = 0;
     this.#missing = 0;
+    this.#isSkipping = false;
     this.#beginLine();
   }
 
   #beginLine(): void {
+    if (this.#isSkipping) this.#used = 0;
     this.#lineStart = this.#used;
     this.#lineEndSeen = false;
   }
@@ -268,7 +298,7 @@ export class RequestDecoder {
           this.#beginLine();
           break;
         case Stage.lengthLine:
-          if (this.#used === this.#lineStart && this.#takeWholeBulks()) return true;
+          if (this.#used === this.#lineStart && !this.#isSkipping && this.#takeWholeBulks()) return true;
           if (!this.#takeHeaderLine('too big bulk count string')) return false;
           if (!this.#readLength()) return false;
           this.#stage = Stage.bulk;
@@ -286,7 +316,7 @@ export class RequestDecoder {
   }
 
   /**
-   * Takes the complete command out of the carry. Returns false for an empty command, which is skipped, and on an error.
+   * Takes the complete command out of the carry. Returns false for an empty or a skipped command, and on an error.
    */
   #finish(args: Args): boolean {
     const stage = this.#stage;
@@ -294,7 +324,7 @@ export class RequestDecoder {
     if (stage === Stage.inlineLine) return this.#finishInline(args);
     if (this.#count === 0) return false;
     args.reset(this.#carry);
-    if (this.#starts.length > CARRY_BYTES_KEPT / 8) {
+    if (this.#starts.length > CARRY_BYTES_KEPT / OFFSETS_BYTES) {
       args.take(this.#starts, this.#ends, this.#count);
       this.#starts = new Int32Array(0);
       this.#ends = new Int32Array(0);
@@ -381,6 +411,7 @@ export class RequestDecoder {
       return this.#protocolError('unauthenticated bulk length', 'unauthenticated');
     }
     this.#bulkMissing = length + 2;
+    if (this.#isSkipping) return true;
     if (this.#count === this.#starts.length) this.#growOffsets();
     this.#starts[this.#count] = this.#used;
     this.#ends[this.#count++] = this.#used + length;
@@ -419,7 +450,8 @@ export class RequestDecoder {
 
   #takeBulk(): boolean {
     const bytes = Math.min(this.#bulkMissing, this.#end - this.#at);
-    this.#move(bytes);
+    if (this.#isSkipping) this.#at += bytes;
+    else this.#move(bytes);
     this.#bulkMissing -= bytes;
     return this.#bulkMissing === 0;
   }
@@ -479,7 +511,8 @@ export class RequestDecoder {
     const rest = this.#end - this.#at;
     if (!this.#sourceIsOwn || this.#end + more > this.#source.length) {
       const fits = this.#sourceIsOwn && rest + more <= this.#source.length / 2;
-      const capacity = more === 0 ? rest : Math.max(CARRY_BYTES_MIN, (rest + more) * 2);
+      // A connection that is held back gets one more read, which should not take twice its size.
+      const capacity = more === 0 ? rest : rest + Math.max(rest, more);
       const target = fits ? this.#source : new Uint8Array(capacity);
       if (fits) target.copyWithin(0, this.#at, this.#end);
       else target.set(this.#source.subarray(this.#at, this.#end));

@@ -9,6 +9,7 @@
 //   but only while the member is connected: it has no holes after a restart, and cannot report its recovery meanwhile.
 import { MiB } from '../base/limits.ts';
 import {
+  budgetBytesOf,
   CEILING_SHARE_FULL,
   ceilingBytesOf,
   memoryLimitOf,
@@ -167,6 +168,17 @@ export class MemoryCeiling {
     return replyBytesOf(this.#limitBytes, this.#residentBytes, this.#snapshotter, largestBytes);
   }
 
+  /**
+   * Returns the memory for the input and the unsent replies of all connections; undefined without a memory limit.
+   * `connectionBytes`: memory of the connections' own objects.
+   */
+  budgetBytes(connectionBytes: number): number | undefined {
+    if (this.#limitBytes === 0) return undefined;
+    const { maxclients } = this.#server.options.config.values;
+    const otherBytes = connectionBytes + (this.#snapshotter === 'node' ? this.#reservedBytes : 0);
+    return budgetBytesOf(this.#limitBytes, this.#residentBytes, otherBytes, this.#snapshotter, maxclients);
+  }
+
   get isReached(): boolean {
     return this.lowest.bytes > 0 && this.#heldBytes >= this.lowest.bytes;
   }
@@ -224,7 +236,7 @@ export class MemoryCeiling {
     const limitBytes = memoryLimitOf(config.values, groupMemoryBytes?.() ?? 0);
     const snapshotter = snapshotterBeside(hasSnapshotter, config.values['snapshot-source']);
     this.#reservedBytes = this.#checkBytes;
-    const ceilingBytes = ceilingBytesOf(limitBytes, snapshotter, this.#reservedBytes);
+    const ceilingBytes = ceilingBytesOf(limitBytes, snapshotter, this.#reservedBytes, config.values.maxclients);
     if (ceilingBytes !== this.ownBytes) {
       log.info({ ceilingBytes, limitBytes, snapshotter: hasSnapshotter }, 'memory ceiling of this node');
       if (limitBytes > 0 && limitBytes < neededBytes(ceilingBytes, snapshotter))

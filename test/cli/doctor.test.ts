@@ -380,14 +380,14 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...stopped, values: { ...values, maxmemory: 9 * GiB } },
     'problem',
     'memory',
-    /its snapshotter need 9\.16 GiB; set maxmemory to at most 7138mb or add memory/,
+    /its snapshotter need 9\.16 GiB; set maxmemory to at most 6919mb or add memory/,
   ],
   [
     'a second copy that does not fit',
     { ...stopped, values: { ...values, maxmemory: 5 * GiB, 'snapshot-source': 'replay' } },
     'problem',
     'memory',
-    /need 10\.16 GiB; set maxmemory to at most 3569mb, set snapshot-source auto, or add memory/,
+    /need 10\.16 GiB; set maxmemory to at most 3459mb, set snapshot-source auto, or add memory/,
   ],
   [
     "the cluster's maxmemory, not the file's",
@@ -402,7 +402,7 @@ const CASES: ReadonlyArray<readonly [string, Facts, Finding['level'], string, Re
     { ...stopped, values: { ...values, maxmemory: 7500 * MiB } },
     'note',
     'memory',
-    /need 8\.39 GiB under load; set maxmemory to at most 7138mb/,
+    /need 8\.64 GiB under load; set maxmemory to at most 6919mb/,
   ],
   [
     'a memory-limit below maxmemory',
@@ -556,11 +556,11 @@ test.each(CASES)('%s', (_, facts, level, check, text) => {
 
 test('a memory ceiling stands in for maxmemory', () => {
   const limited = { ...stopped, values: { ...values, maxmemory: 0 }, system: { ...system, groupBytes: 8 * GiB } };
-  const running = { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: 7138 * MiB } };
+  const running = { ...well, running: { ...answer, maxMemoryBytes: 0, ceilingBytes: 6919 * MiB } };
   for (const facts of [limited, running])
     expect(findingsOf(facts).find(({ check }) => check === 'memory')).toMatchObject({
       level: 'ok',
-      text: expect.stringContaining('memory ceiling of 6.97 GiB') as string,
+      text: expect.stringContaining('memory ceiling of 6.76 GiB') as string,
     });
 });
 
@@ -572,7 +572,7 @@ test('a maxmemory above the ceiling is a problem, since nothing would be evicted
   };
   expect(findingsOf(facts).find(({ check }) => check === 'memory')).toMatchObject({
     level: 'problem',
-    text: expect.stringContaining('is above the memory ceiling of 6.97 GiB') as string,
+    text: expect.stringContaining('is above the memory ceiling of 6.76 GiB') as string,
   });
 });
 

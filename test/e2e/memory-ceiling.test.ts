@@ -72,7 +72,7 @@ test('under a limit of 400 MiB, writes get OOM while node and snapshotter are be
   expect(await third.ask('DEL', 'k0')).toBe(1);
   await until('n1 to be removed', async () => {
     await (await cluster.leader()).withClient((client) => client.send('HOLDFAST', 'REMOVENODE', 'n1'));
-    return (await lowestOf(third)) === '7229 n2';
+    return (await lowestOf(third)) === '7010 n2';
   });
   await until('a write', async () => (await third.ask('SET', 'more', VALUE.repeat(40))) === 'OK');
 });

@@ -298,6 +298,37 @@ describe('memory', () => {
     expect(decoder.memoryBytes).toBeLessThan(4096);
   });
 
+  test('a command wants its announced length at once, and nothing when it is whole', () => {
+    const decoder = new RequestDecoder(LIMITS);
+    const args = new Args();
+    const stream = bytesOf(encode('SET', 'key', 'x'.repeat(50_000)));
+    decoder.feed(stream.subarray(0, 40));
+    expect(decoder.next(args)).toBe('incomplete');
+    expect(decoder.wantedBytes).toBe(stream.length + 3 * 8);
+    decoder.feed(stream.subarray(40));
+    expect([decoder.next(args), decoder.wantedBytes]).toEqual(['command', 0]);
+  });
+
+  test('a command that is skipped from any byte on takes no memory, and the next one is whole', () => {
+    const skipped = encode('MSET', 'a', 'x'.repeat(30), 'bb', '*1\r\n$4\r\nQUIT\r\n', 'c', 'y'.repeat(5000));
+    const stream = bytesOf(skipped + encode('ECHO', 'next'));
+    for (let cut = '*7\r\n'.length; cut < 120; cut++)
+      for (const step of [1, 7, stream.length]) {
+        const decoder = new RequestDecoder(LIMITS);
+        const args = new Args();
+        decoder.feed(stream.subarray(0, cut));
+        expect([decoder.next(args), decoder.skipCommand(), decoder.wantedBytes]).toEqual(['incomplete', true, 0]);
+        const commands: string[] = [];
+        let mostBytes = 0;
+        for (const chunk of cutAt(stream.subarray(cut), step)) {
+          decoder.feed(chunk);
+          while (decoder.next(args) === 'command') commands.push(`${args.latin1(0)} ${args.latin1(1)}`);
+          mostBytes = Math.max(mostBytes, decoder.memoryBytes);
+        }
+        expect([commands, decoder.error, mostBytes < 2048]).toEqual([['ECHO next'], '', true]);
+      }
+  });
+
   test('a huge announced count allocates nothing', () => {
     const decoder = new RequestDecoder(LIMITS);
     const args = new Args();

@@ -72,16 +72,16 @@ test('a node follows the limit of its control group, unless memory-limit is set'
   let groupBytes = GiB;
   ManualNode.serverOptions = { groupMemoryBytes: () => groupBytes, hasSnapshotter: true };
   const node = ManualNode.leader();
-  expect(ceilings(node)).toEqual([621, 621, 'n1']);
+  expect(ceilings(node)).toEqual([607, 607, 'n1']);
   groupBytes = 0;
   node.clock.pass(11_000);
   expect(ceilings(node)).toEqual([0, 0, '']);
   groupBytes = GiB;
   ask(node, 'CONFIG SET memory-limit 2gb');
-  expect(ceilings(node)).toEqual([1552, 1552, 'n1']);
+  expect(ceilings(node)).toEqual([1509, 1509, 'n1']);
   deliver(node, 2, { id: 2, sinceMs: 1, ceilingBytes: MiB });
   const metrics = metricsText(metricsSource(node.server));
-  expect(metrics).toContain(`\nholdfast_memory_ceiling_bytes ${1552 * MiB}\n`);
+  expect(metrics).toContain(`\nholdfast_memory_ceiling_bytes ${1509 * MiB}\n`);
   expect(metrics).toContain(`\nholdfast_memory_limit_bytes ${MiB}\n`);
 });
 
@@ -93,15 +93,15 @@ test('the ceiling leaves a snapshotter room to check the largest value, while th
     node.clock.pass(200);
     return ceilings(node)[0];
   };
-  expect(after(`SETRANGE long ${50 * MiB} x`)).toBe(461);
-  expect(after('RENAME long moved', 'EXPIRE moved 1000', 'SWAPDB 0 1', 'SELECT 1', 'APPEND moved y')).toBe(461);
-  expect(after('SELECT 1', 'DEL moved')).toBe(621);
-  expect(after(...Array.from({ length: 40 }, () => `RPUSH list ${'v'.repeat(MiB)}`))).toBe(578);
-  expect(after('FLUSHALL')).toBe(621);
-  expect(after(`SET short ${'v'.repeat(3 * MiB)}`)).toBe(621);
-  expect(after(`SET short ${'v'.repeat(8 * MiB)}`)).toBe(534);
+  expect(after(`SETRANGE long ${50 * MiB} x`)).toBe(447);
+  expect(after('RENAME long moved', 'EXPIRE moved 1000', 'SWAPDB 0 1', 'SELECT 1', 'APPEND moved y')).toBe(447);
+  expect(after('SELECT 1', 'DEL moved')).toBe(607);
+  expect(after(...Array.from({ length: 40 }, () => `RPUSH list ${'v'.repeat(MiB)}`))).toBe(563);
+  expect(after('FLUSHALL')).toBe(607);
+  expect(after(`SET short ${'v'.repeat(3 * MiB)}`)).toBe(607);
+  expect(after(`SET short ${'v'.repeat(8 * MiB)}`)).toBe(520);
   // A document's text may be six times its size.
-  expect(after(`JSON.SET document $ "${'v'.repeat(8 * MiB)}"`)).toBe(505);
+  expect(after(`JSON.SET document $ "${'v'.repeat(8 * MiB)}"`)).toBe(490);
 });
 
 test('a memory-limit without its unit is refused', () => {

@@ -40,7 +40,7 @@ function tell(node: ManualNode, id: number, scriptBytes: number | undefined): vo
 
 test('a script gets half of the heap, and no more than the data leave', () => {
   const full = ceilingBytesOf(2 * GiB, 'node');
-  expect([0, GiB, full].map((data) => scriptBytesOf(GiB, 2 * GiB, data, 'node') / MiB)).toEqual([512, 512, 160]);
+  expect([0, GiB, full].map((data) => scriptBytesOf(GiB, 2 * GiB, data, 'node') / MiB)).toEqual([512, 512, 208]);
   expect(scriptBytesOf(GiB, 0, 9 * GiB, 'node')).toBe(512 * MiB);
   expect(scriptBytesOf(GiB, 64 * MiB, 0, 'node')).toBe(16 * MiB);
 });

@@ -29,6 +29,8 @@ export interface ClientSocket {
   readonly isClear?: boolean;
   /** True for the console's connections, which come through no port. */
   readonly isInProcess?: boolean;
+  /** True if the last read was as long as it could be, so that the client has probably sent more. */
+  readonly isEager?: boolean;
   /** Number of the I/O thread that owns the socket, from 1; absent on the engine thread. */
   readonly ioThread?: number;
   /** Bytes given to `write` that the kernel has not taken yet. */
@@ -45,7 +47,7 @@ export interface ClientSocket {
    * instead if more than `inputBytes` have come, or if the handshake fails.
    */
   encrypt?(key: Uint8Array, inputBytes: number): void;
-  /** Stops reading, so that TCP holds the client back. */
+  /** Stops reading, so that TCP holds the client back. With I/O threads, a read that is under way still arrives. */
   pause(): void;
   resume(): void;
   /**
@@ -58,6 +60,8 @@ export interface ClientSocket {
 }
 
 export interface ClientEvents {
+  /** Memory for all connections together, which decides how much one read takes. Absent: no limit. */
+  readonly budgetBytes?: number;
   connected(socket: ClientSocket): void;
   /** The chunk is valid only during the call: other sockets are read into the same memory. */
   data(socket: ClientSocket, chunk: Uint8Array): void;

@@ -3,11 +3,15 @@
 // net.Socket's `onread` option reads into that buffer, and libuv calls back at once, so it is never used twice at a
 // time (except on Windows). Measured against 'data' events: half the user CPU per read, a fifth less CPU in total.
 //
+// A connection that is held back keeps its last read, so reads get shorter as connections get more. The *eager* ones,
+// whose last read was full, divide the budget among themselves alone: idle connections do not slow a bulk load.
+//
 // `writeShort` writes directly to the descriptor if the stream is empty. Nearly always the kernel takes everything; the
 // rest goes through the stream. Measured against the stream alone, at one GET per write: a quarter less user CPU.
 import { type BoundSocket, Socket } from 'node:net';
 import { PackedBytes } from '../../base/held-bytes.ts';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
+import { allowanceBytesOf } from '../../base/memory-needs.ts';
 import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
 import { descriptorOf, isEncrypted, resetOf, sendingBytesOf, writeDirectly } from '../../platform/direct-write.ts';
 import { acceptByKey } from '../../platform/tls-by-key.ts';
@@ -41,6 +45,10 @@ class NetSocket implements ClientSocket {
   isClear: boolean;
   /** First error of the connection. */
   failure: Error | undefined;
+  /** Most bytes that the next read takes into the shared buffer. */
+  readBytes = 0;
+  /** True if the last read has taken `readBytes`, so that the client has probably sent more. */
+  isEager = false;
   #socket: Socket;
   readonly #events: ClientEvents;
   /** True if short writes may go to the descriptor. */
@@ -84,6 +92,7 @@ class NetSocket implements ClientSocket {
 
   /** Reads a socket that has its own buffers. */
   readChunks(): void {
+    stopReadingAhead(this.#socket);
     this.#socket.on('data', (chunk: Buffer) => {
       if (!this.closing) this.#events.data(this, chunk);
     });
@@ -210,6 +219,7 @@ export class ClientSockets implements Sockets {
   readonly #events: ClientEvents;
   readonly #shared = new ReadBuffer();
   readonly #sockets = new Set<Socket>();
+  #eagerCount = 0;
   #whenEmpty: (() => void)[] = [];
 
   constructor(options: ClientSocketsOptions, events: ClientEvents) {
@@ -224,6 +234,8 @@ export class ClientSockets implements Sockets {
 
   take(handle: object, unixPath: string | undefined): void {
     const shared = this.#shared;
+    const firstBytes = allowanceBytesOf(this.#events.budgetBytes ?? Infinity, this.#sockets.size + 1);
+    let nextBuffer: Uint8Array | undefined = shared.first(firstBytes);
     const socketOptions = {
       // Node.js takes the handle of an accepted connection here too, though its types name only a bound socket.
       handle: handle as BoundSocket,
@@ -232,8 +244,10 @@ export class ClientSockets implements Sockets {
       writable: true,
       writableHighWaterMark: WRITE_HIGH_WATER_BYTES,
       onread: {
-        buffer: shared.bytes,
+        // Node.js asks at the start and after each read, and keeps the buffer that it has if it gets none.
+        buffer: () => nextBuffer!,
         callback: (bytes: number): boolean => {
+          nextBuffer = this.#resizeReads(connection, bytes);
           if (!connection.closing) this.#events.data(connection, shared.first(bytes));
           return true;
         },
@@ -241,6 +255,19 @@ export class ClientSockets implements Sockets {
     };
     const socket = new Socket(socketOptions);
     const connection = this.#add(socket, unixPath);
+    connection.readBytes = firstBytes;
+  }
+
+  /** Returns the buffer for the connection's next read, if it needs another one than for this read of `bytes`. */
+  #resizeReads(connection: NetSocket, bytes: number): Uint8Array | undefined {
+    const isEager = bytes === connection.readBytes;
+    this.#eagerCount += Number(isEager) - Number(connection.isEager);
+    connection.isEager = isEager;
+    const sharers = isEager ? this.#eagerCount : this.#sockets.size;
+    const readBytes = allowanceBytesOf(this.#events.budgetBytes ?? Infinity, sharers);
+    if (readBytes === connection.readBytes) return undefined;
+    connection.readBytes = readBytes;
+    return this.#shared.first(readBytes);
   }
 
   /** Takes a connection as a socket, which reads into its own buffers. */
@@ -263,6 +290,7 @@ export class ClientSockets implements Sockets {
     }
     socket.on('close', () => {
       this.#sockets.delete(socket);
+      if (connection.isEager) this.#eagerCount--;
       this.#events.closed(connection, connection.failure);
       if (this.#sockets.size === 0) for (const resolve of this.#whenEmpty.splice(0)) resolve();
     });
@@ -275,6 +303,12 @@ export class ClientSockets implements Sockets {
     for (const socket of this.#sockets) socket.destroy();
     if (this.#sockets.size > 0) await new Promise<void>((resolve) => this.#whenEmpty.push(resolve));
   }
+}
+
+/** Makes a paused stream stop after one more read. By default it reads on until it has 64 KiB. */
+function stopReadingAhead(socket: Socket): void {
+  // The option of that name would also set the mark for writes, and node:tls does not pass it on.
+  (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark = 0;
 }
 
 /**

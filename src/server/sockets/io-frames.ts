@@ -13,6 +13,8 @@ export const Event = {
   trouble: 6,
   /** Handle lost, since this process has no free descriptor. */
   refused: 7,
+  /** Data of a client that has sent more. The thread reads on only after Order.resume. */
+  dataAndPause: 8,
 } as const;
 
 /** Kinds of frames to the I/O thread. */
@@ -43,14 +45,17 @@ export interface IoThreadData {
   /** Rings from the I/O thread (events) and to it (orders). */
   readonly events: SharedArrayBuffer;
   readonly orders: SharedArrayBuffer;
-  /** Bytes that the kernel has taken, by slot, modulo 2^32. The last word is tcp-keepalive. */
+  /** Bytes that the kernel has taken, by slot, modulo 2^32. The words behind the slots are settings. */
   readonly taken: SharedArrayBuffer;
   readonly openFilesMax: number;
 }
 
 /** Most connections of a thread at a time. */
 export const SLOTS = 1 << 17;
+/** Words of `taken` with tcp-keepalive, and with the thread's part of the connections' budget in KiB. */
 export const KEEP_ALIVE_AT = SLOTS;
+export const BUDGET_AT = SLOTS + 1;
+export const TAKEN_WORDS = SLOTS + 2;
 
 /**
  * Returns the number by which frames name a new connection. It is an int32, and wraps after ten days at 5,000

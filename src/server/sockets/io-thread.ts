@@ -3,13 +3,15 @@
 // What must hold:
 // - Events of a connection come in order, `connected` first and `closed` last. Orders for a closed connection are
 //   ignored.
+// - A client that sends faster than the engine thread takes it is at most one read ahead of that thread.
 // - This thread blocks while the engine thread has not read its events, never the other way round.
 import { parentPort } from 'node:worker_threads';
 import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { KiB } from '../../base/limits.ts';
 import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
 import { ClientSockets } from './client-sockets.ts';
 import { receiveHandles } from './handle-pipe.ts';
-import { Event, KEEP_ALIVE_AT, Order, type SocketFacts, type IoThreadData } from './io-frames.ts';
+import { BUDGET_AT, Event, KEEP_ALIVE_AT, Order, type SocketFacts, type IoThreadData } from './io-frames.ts';
 
 const ROOM_WAIT_MS = 10;
 const NO_BYTES = new Uint8Array(0);
@@ -53,6 +55,10 @@ export class IoThread implements ClientEvents {
     this.#carryOut();
   }
 
+  get budgetBytes(): number {
+    return this.#taken[BUDGET_AT]! * KiB;
+  }
+
   // Events to the engine thread.
 
   connected(socket: ClientSocket): void {
@@ -69,7 +75,9 @@ export class IoThread implements ClientEvents {
   }
 
   data(socket: ClientSocket, chunk: Uint8Array): void {
-    this.#send(Event.data, this.#bySocket.get(socket)!.number, chunk);
+    const pauses = socket.isEager === true;
+    if (pauses) socket.pause();
+    this.#send(pauses ? Event.dataAndPause : Event.data, this.#bySocket.get(socket)!.number, chunk);
     // PAUSE may be among the orders, and Node.js reads on as long as there is data.
     if (!this.#orders.isEmpty) this.#carryOut();
   }

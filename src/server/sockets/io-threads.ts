@@ -9,15 +9,18 @@ import type { Worker } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
 import { PackedBytes } from '../../base/held-bytes.ts';
 import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import { KiB } from '../../base/limits.ts';
 import { createRing, FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
 import { WRITE_HIGH_WATER_BYTES, type ClientSocketsOptions, type Sockets } from './client-sockets.ts';
 import { HandleSender, type SocketHandle } from './handle-pipe.ts';
 import {
+  BUDGET_AT,
   Event,
   KEEP_ALIVE_AT,
   nextConnectionNumber,
   Order,
   SLOTS,
+  TAKEN_WORDS,
   type SocketFacts,
   type IoThreadData,
 } from './io-frames.ts';
@@ -25,7 +28,7 @@ import { ReadBuffer } from './read-buffer.ts';
 
 /** Most output of a connection, in bytes, that its thread may have. */
 const WINDOW_BYTES = 256 * 1024;
-/** Size of the ring for events: about as much input may follow a PAUSE. */
+/** Size of the ring for events, and so the most input of a thread's connections that the engine thread has not seen. */
 const EVENT_BYTES = 256 * 1024;
 const ORDER_BYTES = 1024 * 1024;
 const CHUNK_BYTES = FRAME_BYTES_MAX / 2;
@@ -47,7 +50,10 @@ export class IoThreads implements Sockets {
 
   private constructor(threads: readonly Thread[], keepAliveSeconds: number) {
     this.#threads = threads;
-    for (const [i, thread] of threads.entries()) thread.number = i + 1;
+    for (const [i, thread] of threads.entries()) {
+      thread.number = i + 1;
+      thread.budgetShare = 1 / threads.length;
+    }
     this.keepAliveSeconds = keepAliveSeconds;
   }
 
@@ -98,6 +104,8 @@ interface Shared {
 class Thread {
   /** Number in CLIENT LIST and INFO, which IoThreads gives. */
   number = 0;
+  /** Part of the connections' budget that is this thread's. */
+  budgetShare = 1;
   readonly #ways: ClientSocketsOptions;
   readonly #client: ClientEvents;
   readonly #events: FrameReader;
@@ -145,7 +153,7 @@ class Thread {
     const shared = {
       events: createRing(EVENT_BYTES),
       orders: createRing(ORDER_BYTES),
-      taken: new SharedArrayBuffer(4 * (SLOTS + 1)),
+      taken: new SharedArrayBuffer(4 * TAKEN_WORDS),
     };
     let worker: Worker | undefined;
     const pipe = await HandleSender.open((handles) => {
@@ -166,7 +174,12 @@ class Thread {
     this.#taken[KEEP_ALIVE_AT] = seconds;
   }
 
+  #shareBudget(): void {
+    this.#taken[BUDGET_AT] = Math.min(0x7fff_ffff, (this.budgetShare * (this.#client.budgetBytes ?? Infinity)) / KiB);
+  }
+
   take(handle: SocketHandle, unixPath: string | undefined): void {
+    this.#shareBudget();
     const slot = this.#freeSlots.pop() ?? (this.#usedSlots < SLOTS ? this.#usedSlots++ : undefined);
     if (slot === undefined) {
       handle.close();
@@ -221,6 +234,11 @@ class Thread {
     switch (kind) {
       case Event.data:
         if (connection?.closing === false) this.#client.data(connection, this.#read.first(length));
+        return;
+      case Event.dataAndPause:
+        this.#shareBudget();
+        if (connection?.closing === false) this.#client.data(connection, this.#read.first(length));
+        if (connection?.closing === false && !connection.isPaused) connection.resume();
         return;
       case Event.connected:
         return this.#connected(number, JSON.parse(this.#text(length)) as SocketFacts);
@@ -336,6 +354,7 @@ class ThreadSocket implements ClientSocket {
   isClear: boolean;
   readonly ioThread: number;
   closing = false;
+  isPaused = false;
   readonly #thread: Thread;
   #isClosed = false;
   /** Bytes given to the thread, modulo 2^32. Only the distance from `#taken` counts, and WINDOW_BYTES bounds that. */
@@ -492,10 +511,12 @@ class ThreadSocket implements ClientSocket {
   }
 
   pause(): void {
+    this.isPaused = true;
     this.#order(Order.pause);
   }
 
   resume(): void {
+    this.isPaused = false;
     this.#order(Order.resume);
   }
 

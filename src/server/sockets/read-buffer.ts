@@ -1,12 +1,11 @@
 // Buffer that all connections of a thread read into. libuv, or an I/O thread's ring, fills it and calls back at once.
-import { KiB } from '../../base/limits.ts';
+import { ALLOWANCE_BYTES_MAX } from '../../base/memory-needs.ts';
 
-const READ_BYTES = 64 * KiB;
 /** Longest view that is kept for reuse. */
 const VIEWS_KEPT = 1024;
 
 export class ReadBuffer {
-  readonly bytes = Buffer.allocUnsafeSlow(READ_BYTES);
+  readonly bytes = Buffer.allocUnsafeSlow(ALLOWANCE_BYTES_MAX);
   readonly #views: (Uint8Array | undefined)[] = new Array<undefined>(VIEWS_KEPT + 1).fill(undefined);
 
   /** Returns a view of the first bytes. Requests have few lengths, and a kept view is cheaper than a new one. */

@@ -31,6 +31,7 @@ class Recorder implements ClientEvents {
   readonly closedWith: (Error | undefined)[] = [];
   readonly received = new Map<ClientSocket, number>();
   readonly troubles: string[] = [];
+  budgetBytes = Infinity;
   connectedCount = 0;
   drains = 0;
   onData: (socket: ClientSocket, chunk: Uint8Array) => void = (socket, chunk) =>
@@ -611,6 +612,37 @@ describe.each<[string, ListenerWays]>([
     events.onData = (_socket, chunk) => void (seen += chunk.length);
     socket!.resume();
     await until(() => seen === 20_000_000, 'the rest');
+  });
+
+  test('many eager clients that are paused at once have been read only a little, and then go on', async (context) => {
+    if (ways.takesHandles === false) context.skip('Node.js chooses the length of these reads');
+    const [count, sentBytes] = [40, 300_000];
+    const events = new Recorder();
+    events.budgetBytes = 1024 * 1024;
+    events.onData = (socket) => socket.pause();
+    await start(events);
+    for (let i = 0; i < count; i++) await dial();
+    await until(() => events.open.size === count, 'all to be accepted');
+    for (const client of clients) client.write(Buffer.alloc(sentBytes));
+    await until(() => events.received.values().every((bytes) => bytes > 0), 'a read of each');
+    const total = (): number => events.received.values().reduce((sum, bytes) => sum + bytes);
+    // The first connections were few when they came. TLS delivers a record of 16 KiB.
+    expect(total()).toBeLessThan(events.budgetBytes * (ways.tls === undefined ? 0.5 : 0.7));
+    events.onData = () => undefined;
+    for (const socket of events.open.keys()) socket.resume();
+    await until(() => total() === count * sentBytes, 'the rest');
+  });
+
+  test('idle connections do not shorten the reads of a bulk load', async () => {
+    const events = new Recorder();
+    events.budgetBytes = 2 * 1024 * 1024;
+    let longest = 0;
+    events.onData = (_socket, chunk) => void (longest = Math.max(longest, chunk.length));
+    await start(events);
+    for (let i = 0; i < 80; i++) await dial();
+    clients.at(-1)!.write(Buffer.alloc(4_000_000));
+    await until(() => events.received.values().some((bytes) => bytes === 4_000_000), 'the load');
+    expect(longest).toBeGreaterThanOrEqual(16_384);
   });
 
   test('every done is called, whatever becomes of the connection', async () => {

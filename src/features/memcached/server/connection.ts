@@ -84,6 +84,11 @@ export class MemcachedConnection implements CommandSource, ReplySocket, RequestH
     return this.#input.memoryBytes;
   }
 
+  /** A request reserves memory as it arrives: items are small, and longer ones are dropped unread. */
+  get wantedBytes(): number {
+    return this.#input.length;
+  }
+
   feed(chunk: Uint8Array): void {
     if (this.#state !== 'open') return;
     this.#port.counters.bytes_read += chunk.length;
