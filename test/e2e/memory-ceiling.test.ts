@@ -2,21 +2,17 @@
 // Tier: all
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
-import { KiB, MiB } from '../../src/base/limits.ts';
+import { MiB } from '../../src/base/limits.ts';
 import { needs } from '../lib/needs.ts';
 import { startCluster } from './lib/cluster.ts';
 import type { TestNode } from './lib/node-process.ts';
+import { statusBytes } from './lib/process-status.ts';
 import { ErrorReply } from './lib/resp.ts';
 import { until } from './lib/until.ts';
 
 const LIMIT_BYTES = 400 * MiB;
 const VALUE = 'v'.repeat(10_000);
 const PIPELINE = 200;
-
-function statusBytes(pid: number, field: string): number {
-  const status = fs.readFileSync(`/proc/${pid}/status`, 'latin1');
-  return Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)![1]) * KiB;
-}
 
 /** Adds the peaks of both processes. A control group counts the pages of Node.js itself once. */
 const peakBytes = (node: number, snapshotter: number): number =>
