@@ -21,6 +21,7 @@ import { NO_SLOT } from './cluster/slots.ts';
 import { WorkBudget } from './common/work-budget.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
+import type { Room } from './growth/room.ts';
 import { Publishing } from './holdfast/publishing.ts';
 import type { MachinePart } from './machine-part.ts';
 import type { PutBackCommand } from './pops/elements.ts';
@@ -163,6 +164,8 @@ export class CommandContext {
   isLocalRead = false;
   /** apply: set by a script that has called a write. A record with an id clears it before its command. */
   hasScriptWritten = false;
+  /** Set in apply only. */
+  room: Room | undefined = undefined;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
   isShortOfMemory = false;
   /** apply: memory was short because the segments were full. */

@@ -25,6 +25,8 @@ export const Errors = {
   wrongPass: 'WRONGPASS invalid username-password pair or user is disabled.',
   noReplicas: 'NOREPLICAS Not enough good replicas to write.',
   oom: "OOM command not allowed when used memory > 'maxmemory'.",
+  noRoomInTime: 'OOM command not allowed: no memory became free for it in time; try again',
+  stepLacksRoom: 'OOM the next changes of the primary do not fit below the memory ceiling',
   segmentsFull:
     'OOM command not allowed: keys and values of up to 16 MiB fill three quarters of the 32 GiB that a node has for them; delete some',
   execAbort: 'EXECABORT Transaction discarded because of previous errors.',

@@ -6,6 +6,7 @@ import { isRefusedForMemory } from '../commands/memory-shortage.ts';
 import { Args } from '../resp/args.ts';
 import { parseMultibulk, parseRequestInto } from '../resp/multibulk.ts';
 import type { Machine } from './machine/machine.ts';
+import { wholeError } from './machine/read-only.ts';
 import { PayloadReader, RecordBuilder, RecordKind, RecordView } from './machine/record-codec.ts';
 
 const view = new RecordView();
@@ -52,7 +53,7 @@ export function withoutGrowth(
     const isCommand = view.kind === RecordKind.command && parseRequestInto(args, records, view.payload, view.end);
     const isRepeated = view.hasId && machine.ids.has(view.user, records, view.idStart, view.payload);
     if (!isRepeated && (isExec ? execMayGrow(view, mayGrow) : isCommand && mayGrow())) {
-      const text = encoder.encode(isExec ? `EXECABORT Transaction discarded because of: ${error}` : error);
+      const text = encoder.encode(wholeError(view, error));
       kept.begin(RecordKind.refused, view.protocol, view.db, view, view.session, view.sequence);
       kept.put(text, 0, text.length);
       kept.end();

@@ -30,8 +30,10 @@ export class RecordReplies implements ApplySink {
   isOrphaned = false;
   /** Replies to this node's clients since the reader last set this to 0. */
   answered = 0;
-  /** Takes the records of this process's clients that a pause holds back. Set by the server. */
-  onHeld: ((record: RecordView) => void) | undefined;
+  /** Takes the records of this process's clients that apply holds back. Set by the server. */
+  onHeld: ((record: RecordView, lacksRoom: boolean) => void) | undefined;
+  /** Set by the server. */
+  ceilingError: () => string = () => Errors.oom;
   /** Called when the log says that this node was counted as having no subscribers. Set by the server. */
   onCountedEmpty: (() => void) | undefined;
 
@@ -67,7 +69,11 @@ export class RecordReplies implements ApplySink {
   }
 
   held(record: RecordView): void {
-    if (this.#reached(record)) this.onHeld?.(record);
+    if (this.#reached(record)) this.onHeld?.(record, false);
+  }
+
+  lacksRoom(record: RecordView): void {
+    if (this.#isOurs(record)) this.onHeld?.(record, true);
   }
 
   countedEmpty(node: number): void {

@@ -11,7 +11,7 @@
 import { copyBytes } from '../base/bytes.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
 import type { Entropy } from '../base/interfaces/entropy.ts';
-import { BATCH_TARGET_BYTES, KiB } from '../base/limits.ts';
+import { BATCH_TARGET_BYTES, KiB, MiB } from '../base/limits.ts';
 import { positionKeyOf } from '../commands/keys/importing.ts';
 import { isFlushKey } from '../commands/string/items.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -56,6 +56,9 @@ const LARGE_COMMAND_BYTES = 32 * KiB;
  */
 export const SEGMENTS_FILL_MAX = 0.75;
 
+/** Least growth that a full cache admits before its evictions have caught up. Its writes' bounds are far too high. */
+const CACHE_ROOM_BYTES_MIN = 4 * MiB;
+
 /** Returns by how much the writes under way may exceed the limit. */
 const slackBytes = (limitBytes: number): number => Math.max(BATCH_TARGET_BYTES, limitBytes / 64);
 
@@ -88,6 +91,29 @@ export class Eviction {
   /** Returns whether the limit counts the keys of this database. */
   covers(database: number): boolean {
     return (this.#limit.database ?? database) === database;
+  }
+
+  /** Database that the limit is for; undefined: all. */
+  get database(): number | undefined {
+    return this.#limit.database;
+  }
+
+  /** Memory that writes may take now, on the leader; Infinity without a limit. */
+  get roomBytes(): number {
+    const { maxmemory: bytes, maxmemoryPolicy: policy } = this.#limit;
+    if (bytes === 0) return Infinity;
+    const heldBytes = this.#heldBytes;
+    // Above the limit, a run of evictions is under way unless the policy finds no key. Redis admits a write at the limit.
+    if (policy === 'noeviction' || (heldBytes > bytes && !this.#running)) return Math.max(0, bytes + 1 - heldBytes);
+    const ceilingBytes = this.#running ? this.#ceilingBytes : bytes;
+    return Math.max(0, ceilingBytes + Math.max(CACHE_ROOM_BYTES_MIN, slackBytes(bytes)) - heldBytes);
+  }
+
+  /** Has keys evicted until this much less memory is used than now. Returns false if the policy cannot do that. */
+  evicts(lackingBytes: number): boolean {
+    const { maxmemory: bytes } = this.#limit;
+    const neededBytes = bytes - this.#heldBytes - this.#leavingBytes + lackingBytes;
+    return bytes > 0 && !this.isFull(Math.max(neededBytes, LARGE_COMMAND_BYTES));
   }
 
   /** Returns whether there is a limit whose policy goes by the keys' access clocks. */

@@ -371,6 +371,9 @@ export interface ServerHost extends ServerApi {
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly lowestUsualBytes: number;
     readonly ownRoomBytes: number;
+    readonly lowestRoomBytes: number;
+    readonly isInForce: boolean;
+    readonly stepError: string;
     /** Longest reply that fits beside the data. */
     readonly ownReplyBytes: number;
     readonly room: {

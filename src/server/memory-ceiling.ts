@@ -3,7 +3,7 @@
 // its memory, and has the ceilings of tier-ceiling.ts.
 //
 // What must hold:
-// - A ceiling only refuses writes before they enter the log. It never evicts, and apply does not know it.
+// - A ceiling never evicts. Apply knows it only by the leader's grants (room-grants.ts).
 // - A `maxmemory` at or below the ceiling rules alone: writes that wait for evictions must not be refused.
 // - A member that is short of room (memory-room.ts) reports a lowered ceiling. That one rules whatever `maxmemory` is,
 //   but only while the member is connected: it has no holes after a restart, and cannot report its recovery meanwhile.
@@ -40,10 +40,10 @@ const READ_MS = 10_000;
 /** Least time between two log lines about a full cluster. */
 const WARN_MS = 600_000;
 /**
- * Excess at which a standby stops. Writes under way take a primary a little above its ceiling, and a standby with the
- * same ceiling must get past them to the deletions that follow.
+ * Returns how far small writes that are under way may take the data above a ceiling. A standby stops only there, since
+ * it must get past such writes to the deletions that follow.
  */
-const copySlackBytes = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
+export const excessBytesOf = (ceilingBytes: number): number => Math.max(4 * MiB, ceilingBytes / 20);
 
 /**
  * A limit that evicts nothing. Every write reads it, and V8 keeps an object literal with a getter as a slow dictionary.
@@ -100,10 +100,11 @@ export class MemoryCeiling {
 
   /** Limit for the keyspace, by which writes are judged. */
   readonly limit: MemoryLimit = new RefusingLimit(() =>
-    this.#isInForce ? Math.max(1, this.lowest.bytes - this.#server.engine.machine.ids.bytes) : 0,
+    this.isInForce ? Math.max(1, this.lowest.bytes - this.#server.engine.machine.ids.bytes) : 0,
   );
 
-  get #isInForce(): boolean {
+  /** False without a ceiling, and while `maxmemory` rules alone. */
+  get isInForce(): boolean {
     return this.lowest.usualBytes !== undefined || this.#rules(this.lowest.bytes);
   }
 
@@ -158,7 +159,7 @@ export class MemoryCeiling {
     if (this.ownBytes === 0) return Infinity;
     // The keyspace's holes are left out, since defragmentation closes them.
     const holeBytes = Math.max(0, this.room.derivedHoleBytes - this.room.marginBytes);
-    return this.ownBytes + copySlackBytes(this.ownBytes) - this.#residentBytes - holeBytes;
+    return this.ownBytes + excessBytesOf(this.ownBytes) - this.#residentBytes - holeBytes;
   }
 
   /** Longest reply that fits beside the data; Infinity without a memory limit. */
@@ -177,6 +178,11 @@ export class MemoryCeiling {
     const { maxclients } = this.#server.options.config.values;
     const otherBytes = connectionBytes + (this.#snapshotter === 'node' ? this.#reservedBytes : 0);
     return budgetBytesOf(this.#limitBytes, this.#residentBytes, otherBytes, this.#snapshotter, maxclients);
+  }
+
+  /** Data that still fit below the lowest ceiling; negative above it, Infinity without one. */
+  get lowestRoomBytes(): number {
+    return this.lowest.bytes === 0 ? Infinity : this.lowest.bytes - this.#heldBytes;
   }
 
   get isReached(): boolean {
@@ -222,11 +228,16 @@ export class MemoryCeiling {
   copyError(dataBytes?: number): string | undefined {
     const usualBytes = this.lowestUsualBytes;
     if (usualBytes === 0) return undefined;
-    if ((dataBytes ?? this.#heldBytes) > usualBytes + copySlackBytes(usualBytes))
+    if ((dataBytes ?? this.#heldBytes) > usualBytes + excessBytesOf(usualBytes))
       return `the primary's data exceed ${this.#name}: ${this.#remedy}`;
     // A full copy replaces the data together with their holes, so only changes wait for defragmentation.
     if (dataBytes !== undefined || this.lowest.usualBytes === undefined || !this.isReached) return undefined;
     return `the primary's data exceed ${this.#name}: replication goes on once that node has defragmented`;
+  }
+
+  /** Reason why a standby does not apply its primary's next changes. */
+  get stepError(): string {
+    return `the primary's next changes would exceed ${this.#name}: ${this.#remedy}`;
   }
 
   /** Works out the own ceiling from the present memory limit. */

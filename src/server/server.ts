@@ -60,6 +60,7 @@ import { RecordCuts } from './record-cuts.ts';
 import { Replicas } from './replicas/replicas.ts';
 import { RestartCost } from './restart-cost.ts';
 import { Roles } from './roles.ts';
+import { RoomGrants } from './room-grants.ts';
 import { ScriptCeiling } from './script-ceiling.ts';
 import { ActiveList, type ApplyObserver, type CommandCheck, type OtherProtocol, type Service } from './service.ts';
 import { AccessQuestions } from './sessions/access-questions.ts';
@@ -244,7 +245,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   attach(engine: Engine): void {
     this.#engine = engine;
     this.services = [...this.options.services.map((start) => start(this)), this.pops, this.pause];
-    engine.sink.onHeld = (record) => this.pause.held.add(record);
+    engine.sink.onHeld = (record, lacksRoom) => this.pause.held.add(record, lacksRoom);
+    engine.sink.ceilingError = () => this.ceiling.error;
     engine.sink.onCountedEmpty = () => this.#gaps.countedEmpty();
     engine.machine.scripting.stats = this.stats;
     engine.machine.onCut = this.#cuts.report;
@@ -264,6 +266,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#accessReports = new AccessReports(this, [eviction, ...caches]);
     config.onChange(() => this.#accessReports.review());
     this.policy = enginePolicyOf(this, { eviction, caches, ceiling });
+    this.services = [new RoomGrants(this, { eviction, caches, ceiling }), ...this.services];
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
     this.memory = new MemoryGate(
       { eviction, caches, ceiling },

@@ -460,9 +460,9 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     name: 'the last command of a transaction is dropped',
     edits: [
       E(
-        'src/engine/machine/machine.ts',
-        '      this.#runCommand(context, index, sink);\n    }\n    assert(at === record.end',
-        '      if (i === 0 || i < commands - 1) this.#runCommand(context, index, sink);\n      else context.reply.ok();\n    }\n    assert(at === record.end',
+        'src/engine/machine/transactions.ts',
+        '      this.#run(context, isFromHere ? sink : undefined);\n    }\n    assert(at === record.end',
+        '      if (i === 0 || i < commands - 1) this.#run(context, isFromHere ? sink : undefined);\n      else context.reply.ok();\n    }\n    assert(at === record.end',
       ),
     ],
     options: { faults: [], workload: { readShare: 0.4 } },

@@ -11,6 +11,8 @@ export class ScriptRun extends LuaState {
   hasRedis8Forms = false;
   /** Refuse commands that need memory until the first write. */
   isShortOfMemory = false;
+  /** The script has the flag `allow-oom`. */
+  allowsOom = false;
   /** Refuse writes until the first one. */
   isShortOfReplicas = false;
   /** Protocol of redis.setresp, for commands' replies and the script's result. */

@@ -16,6 +16,10 @@ export interface ApplySink extends WaitingSink {
   waits(record: RecordView, timeoutMs: number): void;
   /** Replaces `begin` and `end` for a record that a pause holds back (held-records.ts). */
   held?(record: RecordView): void;
+  /** Replaces `end`, even without a writer, for a record that is held back for lack of room. Nothing was written. */
+  lacksRoom?(record: RecordView): void;
+  /** Returns the error for a write that does not fit below the memory ceiling. */
+  ceilingError?(): string;
   /** Takes the Raft id of a member that must close its subscribers (src/server/pubsub/absent-members.ts). */
   countedEmpty?(node: number): void;
   /** Returns the session whose record runs, for session commands inside EXEC. */

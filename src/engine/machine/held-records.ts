@@ -1,6 +1,6 @@
-// Decides which records a pause of all members holds back. A gate stalls new writes once its node has applied the pause,
-// but earlier ones may stand behind the pause in the log. Such a record does nothing and gets no reply. Its node keeps
-// it, and logs it again later (src/server/sessions/held-writes.ts).
+// Decides which records apply holds back. A gate stalls new writes once its node has applied a pause of all members, but
+// earlier ones may stand behind the pause in the log. A write may also lack room (src/commands/growth/room.ts). Such a
+// record does nothing and gets no reply. Its node keeps it, and logs it again later (src/server/sessions/held-writes.ts).
 //
 // What must hold:
 // - No write of a client is applied during a pause.
@@ -49,4 +49,10 @@ export function holdsBack(machine: PausedMachine, record: RecordView, sink: Appl
   }
   sink.held?.(record);
   return true;
+}
+
+/** Holds back a record that has begun, and lacks room. */
+export function holdForRoom({ pause }: PausedMachine, record: RecordView, sink: ApplySink): void {
+  pause.addHolder(record.node, record.boot);
+  sink.lacksRoom?.(record);
 }

@@ -11,7 +11,6 @@ import { assert, isLocalFault, LocalFault } from '../../base/assert.ts';
 import { decodeConfiguration, type ConfigurationAt } from '../../base/configuration.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryMachineVersion, entryRecordCount } from '../../base/entry.ts';
 import { errorText, OperationalError } from '../../base/errors.ts';
-import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import type { LogPlace } from '../../base/log-place.ts';
 import { MACHINE_VERSION, whyTooNew } from '../../base/machine-version.ts';
 import { Prng } from '../../base/prng.ts';
@@ -25,42 +24,44 @@ import {
   type SettingList,
   stateNamesAt,
 } from '../../base/replicated-settings.ts';
-import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
+import { denialIn } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { DEFINITIONS, Definitions } from '../../commands/definitions.ts';
 import { Errors, tooManyWaitError } from '../../commands/errors.ts';
+import { Room } from '../../commands/growth/room.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
+import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
 import { CLUSTER_PAUSE, ClusterPause } from '../../commands/pause/cluster-pause.ts';
 import { KeptPops } from '../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
 import { Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
 import { type Old, oldAt } from '../../old/old.ts';
 import { Args } from '../../resp/args.ts';
-import { parseMultibulk, parseRequestInto } from '../../resp/multibulk.ts';
-import { FirstError, NullReply } from '../../resp/null-reply.ts';
+import { parseRequestInto } from '../../resp/multibulk.ts';
+import { NullReply } from '../../resp/null-reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { Keyspace, type KeyspaceOptions } from '../../store/keyspace/keyspace.ts';
 import type { Digest } from '../../store/keyspace/types.ts';
-import type { ApplySink } from './apply-sink.ts';
+import { type ApplySink, NO_CLIENTS } from './apply-sink.ts';
 import { bootstrapFrom } from './bootstrap.ts';
 import { confirms, type Divergence, divergenceAfter, isSameDigest, verdictOf } from './checkpoints.ts';
 import { type ApplyRules, type MachineDefinition, type MachineHost, NO_RULES } from './definition.ts';
-import { holdsBack } from './held-records.ts';
-import { applyAbsent, applyEvict, applyExpire, applySettings, stepFailed } from './own-records.ts';
+import { holdForRoom, holdsBack } from './held-records.ts';
+import { applyAbsent, applyEvict, applyExpire, applySettings } from './own-records.ts';
 import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './parts.ts';
 import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
-import { commandsAt, type Origin, PayloadReader, RecordKind, RecordView } from './record-codec.ts';
+import { type Origin, RecordKind, RecordView } from './record-codec.ts';
+import { admitsRecord, applyGrant } from './room-records.ts';
+import { Transactions } from './transactions.ts';
 import { Waiters, waitingLimits } from './waiters.ts';
 import { Watches } from './watches.ts';
-
-/** No limit: the gateway checked the count before the command was logged. */
-const MULTIBULK_ARGUMENTS_MAX = 0x7fff_ffff;
 
 export { MACHINE_VERSION };
 
@@ -110,6 +111,7 @@ export class Machine implements MachineHost {
   readonly clock = new RecordClock();
   readonly definitions = new Definitions(this.stamps);
   readonly pause: ClusterPause = new ClusterPause(this, () => this.waiters.recheckAll());
+  readonly room = new Room();
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
   readonly slots = NO_RULES.slots;
@@ -124,6 +126,11 @@ export class Machine implements MachineHost {
   readonly #report: MachineReport;
   readonly #record = new RecordView();
   readonly #args = new Args();
+  readonly #transactions: Transactions = new Transactions(this, this.#args, (context, sink) =>
+    this.#runCommand(context, context.entryIndex, sink),
+  );
+  /** Sink of the records that are being applied. */
+  #sink = NO_CLIENTS;
   readonly #nullReply: Reply = new NullReply();
   readonly #random = new Prng(0);
   /**
@@ -202,6 +209,7 @@ export class Machine implements MachineHost {
     this.parts.add(new Key<MachinePart>('watches'), this.watches);
     this.parts.add(new Key<MachinePart>('kept pops'), this.keptPops);
     this.parts.add(CLUSTER_PAUSE, this.pause);
+    this.parts.add(new Key<MachinePart>('room'), this.room);
     for (const { install } of definition.features) {
       const rules = install?.(this) ?? {};
       for (const name of Object.keys(rules) as Array<keyof ApplyRules>)
@@ -450,6 +458,7 @@ export class Machine implements MachineHost {
     this.#context.users = this.users;
     this.#context.keptPops = this.keptPops;
     this.#context.parts = this.parts;
+    this.#context.room = this.room;
     this.#context.slots = this.slots;
     this.#context.role = this.role;
     keyspace.expireBeforeOverwrite(
@@ -474,7 +483,8 @@ export class Machine implements MachineHost {
     context.onCut = this.onCut;
     this.listener?.watch(context.keyspace);
     context.old = this.old;
-    const { ids, role, slots } = this;
+    const { ids, role, room, slots } = this;
+    this.#sink = sink;
     // Leaders up to 1eb260c could write an entry that claims one record more than it has: it ends with its bytes.
     for (; number < count && at < entry.length && at < stopAt; number++) {
       this.marker?.begins(index, number);
@@ -485,6 +495,7 @@ export class Machine implements MachineHost {
       if (holdsBack(this, record, sink)) continue;
       const { writeRefusal } = role;
       ids.begin();
+      room.beginRecord(record.isRetry);
       if (this.waiters.size > 0) this.waiters.endEarlier(record);
       const writer = sink.begin(record);
       context.reply = writer ?? this.#nullReply;
@@ -539,6 +550,7 @@ export class Machine implements MachineHost {
       }
       this.listener?.recordEnded();
       if (waits !== undefined) sink.waits(record, waits.timeoutMs);
+      else if (room.stop === 'hold') holdForRoom(this, record, sink);
       else if (writer !== undefined) sink.end(record);
       if (bytes !== Infinity && this.listener?.hasWokenReads === true) stopAt = at;
     }
@@ -577,16 +589,16 @@ export class Machine implements MachineHost {
         // propagated.
         if (this.ownsEntry && record.end === record.bytes.length && !context.effects?.audience)
           context.keyspace.offer(record.bytes);
-        context.mayWait = record.session !== 0;
+        context.mayWait = this.room.mayHold = record.session !== 0;
         this.keptPops.popper = record.hasId ? undefined : record;
         this.#runCommand(context, index, undefined);
-        context.mayWait = false;
+        context.mayWait = this.room.mayHold = false;
         return;
       }
       case RecordKind.exec:
         // A node's own transaction is a step (src/server/links/steps.ts).
-        if (context.isOwnRecord && !this.old.ownExecIgnoresErrors) this.#applyStep(context, record, index);
-        else this.#applyExec(context, record, index, isFromHere ? sink : undefined);
+        if (context.isOwnRecord && !this.old.ownExecIgnoresErrors) this.#transactions.applyStep(context, record);
+        else this.#transactions.applyExec(context, record, sink, isFromHere);
         return;
       case RecordKind.expire:
         applyExpire(context, record);
@@ -609,6 +621,8 @@ export class Machine implements MachineHost {
         return;
       case RecordKind.absent:
         return applyAbsent(context, record, sink);
+      case RecordKind.room:
+        return applyGrant(context, record, this.room);
       case RecordKind.refused:
         context.reply.error(Buffer.from(record.bytes.subarray(record.payload, record.end)).toString());
         return;
@@ -640,6 +654,7 @@ export class Machine implements MachineHost {
       context.reply.error(error);
       return;
     }
+    if (this.room.isLimited && spec.class === 'write' && !this.#takesRoom(context, spec)) return;
     const isEverywhere = spec.class === 'write' || this.#record.hasId;
     if (isEverywhere) {
       if (spec.class === 'write') this.commandsApplied++;
@@ -674,61 +689,14 @@ export class Machine implements MachineHost {
     }
   }
 
-  #applyExec(context: CommandContext, record: RecordView, index: number, sink: ApplySink | undefined): void {
-    const reader = new PayloadReader(record.bytes, record.payload, record.end);
-    const watchedAt = reader.uint53();
-    const watched = reader.uint32();
-    const commands = reader.uint32();
-    if (!this.watches.admits(record, reader, watchedAt, watched)) {
-      context.reply.nullArray();
-      return;
-    }
-    context.db = context.keyspace.database(record.db);
-    context.reply.array(commands);
-    let at = reader.position;
-    for (let i = 0; i < commands; i++) {
-      at = this.#takeQueued(context, record, at, index);
-      this.#runCommand(context, index, sink);
-    }
-    assert(at === record.end, () => `an EXEC in entry ${index} has bytes after its commands`);
-  }
-
-  /** Runs a guard and the commands behind it, up to the first that fails. Replies only that error, or OK. */
-  #applyStep(context: CommandContext, record: RecordView, index: number): void {
-    const { reply } = context;
-    const errors = (context.reply = new FirstError());
-    context.db = context.keyspace.database(record.db);
-    context.onStepError = undefined;
-    let error: string | undefined;
-    let at = commandsAt(record.kind, record.bytes, record.payload, record.end);
-    try {
-      while (at < record.end && error === undefined) {
-        at = this.#takeQueued(context, record, at, index);
-        this.#runCommand(context, index, undefined);
-        error = errors.take();
-      }
-    } finally {
-      context.reply = reply;
-    }
-    if (error !== undefined) stepFailed(context, error);
-    else reply.ok();
-  }
-
-  /** Parses the command at `at` into #args, and follows a SELECT. Returns the command's end. */
-  #takeQueued(context: CommandContext, record: RecordView, at: number, index: number): number {
-    const next = parseMultibulk(this.#args, record.bytes, at, record.end, MULTIBULK_ARGUMENTS_MAX, RECORD_BYTES_MAX);
-    assert(next !== -1, () => `a queued command in entry ${index} cannot be parsed`);
-    if (this.#args.is(0, 'SELECT') && this.#args.count === 2 && this.#maySelect(context)) {
-      const wanted = this.#args.integer(1);
-      if (wanted >= 0 && wanted < context.keyspace.databases) context.db = context.keyspace.database(wanted);
-    }
-    return next;
-  }
-
-  /** Returns whether the SELECT in #args takes effect. */
-  #maySelect(context: CommandContext): boolean {
-    if (context.user === undefined || this.old.refusedSelectChangesDatabase) return true;
-    return context.user.denial(this.table, this.table.lookup(this.#args)!, this.#args, scopeOf(context)) === undefined;
+  /** Counts the growth of the write in #args. Returns false if it is held or refused instead. */
+  #takesRoom(context: CommandContext, spec: CommandSpec): boolean {
+    const { room } = this;
+    const demand = room.measure(spec, context, this.#args, true);
+    const isJudged = room.mayHold && demand.neededBytes > 0 && isRefusedForMemory(spec, false);
+    if (isJudged && !admitsRecord(context, this.#record, room, demand, this.#sink)) return false;
+    room.spend(context.db.number);
+    return true;
   }
 
   /**
@@ -737,6 +705,7 @@ export class Machine implements MachineHost {
    */
   #serveWaiters(context: CommandContext, index: number, sink: ApplySink, refuses: boolean): void {
     context.user = undefined;
+    this.room.mayHold = false;
     this.waiters.serve((waiter, place) => {
       context.db = context.keyspace.database(waiter.db);
       const writer = sink.beginWaiting(waiter);

@@ -8,8 +8,12 @@ import { RecordKind, type RecordView } from './record-codec.ts';
 export const isWholeWrite = ({ hasId, kind, session }: RecordView): boolean =>
   session !== 0 && (hasId || kind === RecordKind.exec);
 
-export function refuseWhole({ reply }: CommandContext, { kind }: RecordView, error: string): void {
-  reply.error(kind === RecordKind.exec ? `EXECABORT Transaction discarded because of: ${error}` : error);
+/** Returns the text with which an error refuses this record as a whole. */
+export const wholeError = ({ kind }: RecordView, error: string): string =>
+  kind === RecordKind.exec ? `EXECABORT Transaction discarded because of: ${error}` : error;
+
+export function refuseWhole({ reply }: CommandContext, record: RecordView, error: string): void {
+  reply.error(wholeError(record, error));
 }
 
 /** Lets steps pass, and the nodes' own changes of users, such as a rescue. */

@@ -7,7 +7,8 @@
 //             are not served
 //   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id;
 //             bit 6, from version 6 on: bit 14 of the user's number, set only for another shard or a snapshotter;
-//             bit 5, from version 11 on: memory was short because the segments were full
+//             bit 5, from version 11 on: memory was short because the segments were full;
+//             bit 4, from version 18 on: the record was held for lack of room, and this is its retry
 //   6     2   database number
 //   8     2   origin: raft id of the node whose client sent the record; at most MEMBER_ID_MAX
 //  10     2   from machine version 3 on:
@@ -37,6 +38,7 @@
 //  unblock  u32 UnblockReason | u32 count | (u32 node, u32 boot, u32 session, u32 sequence of the waiting command)…
 //  pops     from machine version 15 on: u32 PopVerdict | u32 count | (u32 node, u32 boot, u32 session, u32 sequence)…
 //  absent   from machine version 18 on: u32 raft id of a member that PUBSUB counts as having no subscribers
+//  room     from machine version 18 on: the leader's grant of room (room-records.ts)
 //  refused  from machine version 2 on: the error, as text, of a forwarded command that the leader did not take
 // Valid: lengths add up exactly. The leader wrote them and the CRC covers them, so a fault here is a broken invariant.
 import { assert } from '../../base/assert.ts';
@@ -54,8 +56,8 @@ import type { SettingList, SettingValue } from '../../base/replicated-settings.t
 import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uint.ts';
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
-/** Flag in a record's protocol byte. */
-const SEGMENTS_FULL = 0x20;
+/** Flags in a record's protocol byte. */
+const [SEGMENTS_FULL, RETRY] = [0x20, 0x10];
 /** From machine version 11 on: the EXEC is judged by the watch that its last try has left (watches.ts). */
 export const HELD_WATCH = NO_WATCH - 1;
 
@@ -70,6 +72,7 @@ export const RecordKind = {
   refused: REFUSED_KIND,
   pops: 9,
   absent: 10,
+  room: 11,
 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
@@ -130,6 +133,8 @@ export class RecordView {
   isShortOfMemory = false;
   areSegmentsFull = false;
   isShortOfReplicas = false;
+  /** True if the leader has measured the room since this write was held (src/commands/growth/room.ts). */
+  isRetry = false;
   /** Number of the client's user. */
   user = 0;
   /** True when clients that wait for this record's keys get an error: serving them ended the nodes. */
@@ -166,6 +171,7 @@ export class RecordView {
     this.isShortOfMemory = (bytes[start + 10]! & 1) !== 0;
     this.areSegmentsFull = (bytes[start + 5]! & SEGMENTS_FULL) !== 0;
     this.isShortOfReplicas = (bytes[start + 10]! & 2) !== 0;
+    this.isRetry = (bytes[start + 5]! & RETRY) !== 0;
     this.user = userAt(bytes, start);
     this.boot = readUint32(bytes, start + 12);
     this.session = readUint32(bytes, start + 16);
@@ -379,6 +385,11 @@ export class RecordBuilder {
   /** Marks the open record, or the last one appended alone. */
   markShortOfReplicas(): void {
     this.bytes[this.#recordStart + 10]! |= 2;
+  }
+
+  /** Makes the open record a retry. */
+  setRetry(): void {
+    this.bytes[this.#recordStart + 5]! |= RETRY;
   }
 
   /** Gives the open record the id source[start, end), before any of its payload. */

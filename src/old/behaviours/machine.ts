@@ -82,4 +82,8 @@ export const OF_MACHINE = {
     last: 17,
     was: 'Blocked clients may wait for a million keys, with 64 MiB of commands, however little memory the members have.',
   },
+  growthIsNotCounted: {
+    last: 17,
+    was: 'Apply knows no grant of room, and so runs every write, however much it makes.',
+  },
 } satisfies Behaviours;

@@ -172,7 +172,7 @@ export class ClientPause implements PauseApi, Service {
   #whenAnswered(untilMs: number, done: () => void): void {
     const { blocked, sessions } = this.#server;
     for (const session of sessions.values()) {
-      if (session.order.pendingWrites === 0 || blocked.has(session.id) || this.held.has(session.id)) continue;
+      if (session.order.pendingWrites === 0 || blocked.has(session.id) || this.held.hasAll(session.id)) continue;
       if (this.#server.monotonicMs() >= untilMs) break;
       this.#server.after(POLL_MS, () => this.#whenAnswered(untilMs, done));
       return;

@@ -47,8 +47,8 @@ export interface Decision extends ClientCommand {
   readonly timeMs: number;
 }
 
-const { expire, evict, checkpoint, unblock, refused, pops, absent } = RecordKind;
-const DATA_KINDS: ReadonlySet<RecordKind> = new Set([expire, evict, checkpoint, unblock, refused, pops, absent]);
+const { expire, evict, checkpoint, unblock, refused, pops, absent, room } = RecordKind;
+const DATA_KINDS: ReadonlySet<RecordKind> = new Set([expire, evict, checkpoint, unblock, refused, pops, absent, room]);
 
 /** Without the data, a command about slots or snapshots may fail in ways that it did not, and that changes no user. */
 const NO_REPORT: MachineReport = { handlerThrew: () => {}, diverged: () => {} };

@@ -415,6 +415,7 @@ export class History implements ApplySink {
         this.#endLost();
         return;
       case RecordKind.absent:
+      case RecordKind.room:
       case RecordKind.setting:
       case RecordKind.checkpoint:
         return;

@@ -155,7 +155,7 @@ export class OnceRecords implements MachinePart, RecordIds {
       record.kind === RecordKind.exec
         ? recorded.isNullArray
         : recorded.errorText !== undefined && REFUSAL.test(recorded.errorText) && !context.hasScriptWritten;
-    if (wasRefused) return;
+    if (wasRefused || context.room?.stop !== undefined) return;
     const protocol = recorded.dependsOnProtocol ? record.protocol : 0;
     const stored = isSharded ? withSlot(command, context.slot) : command;
     this.#addedTimeMs = timeMs;

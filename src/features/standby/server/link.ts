@@ -10,10 +10,12 @@
 import { OperationalError } from '../../../base/errors.ts';
 import type { Job } from '../../../base/job.ts';
 import { isSamePlace, type LogPlace } from '../../../base/log-place.ts';
+import { Errors } from '../../../commands/errors.ts';
 import type { ServerHost } from '../../../server/host.ts';
 import type { Connection } from '../../../server/links/connection.ts';
 import { type JobHost, sleep } from '../../../server/links/jobs.ts';
 import { submitStep } from '../../../server/links/steps.ts';
+import { ROOM_PATIENCE_MS } from '../../../server/sessions/held-writes.ts';
 import type { PulledPage } from '../machine/api.ts';
 import type { StandbyStep } from '../machine/cluster-role.ts';
 import { clusterArgs } from '../machine/commands.ts';
@@ -270,8 +272,25 @@ class Visit implements CopyLink {
     const error = step.kind === 'page' && (commands?.length ?? 0) > 0 ? this.#server.ceiling.copyError() : undefined;
     if (error !== undefined) throw new OperationalError('CONFIG', error);
     const { steps } = this.#state;
-    yield* submitStep(engine, ['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
+    yield* this.#submit(['HOLDFAST', 'STEP', steps, JSON.stringify(step)], commands);
     this.#state = clusterRoleOf(engine.machine).state;
     if (this.#state.steps !== steps + 1) throw new OperationalError('PEER', 'the role of this cluster has changed');
+  }
+
+  /** Logs a step. One that lacks room has changed nothing, and is logged again once the leader has measured anew. */
+  *#submit(guard: ReadonlyArray<string | number>, commands?: Uint8Array): Job {
+    const server = this.#server;
+    const { room } = server.engine.machine;
+    for (let isRetry = false; ; isRetry = true) {
+      try {
+        return yield* submitStep(server.engine, guard, commands);
+      } catch (thrown) {
+        // Not protocol: this node has made the error.
+        if (!(thrown instanceof OperationalError) || thrown.message !== Errors.stepLacksRoom) throw thrown;
+        if (isRetry) throw new OperationalError('CONFIG', server.ceiling.stepError);
+      }
+      const untilMs = server.monotonicMs() + ROOM_PATIENCE_MS;
+      while (room.isGrantOwed && server.monotonicMs() < untilMs) yield* sleep(server, IDLE_MS);
+    }
   }
 }

@@ -38,6 +38,8 @@ const RETRY_MS = 20;
 /** The same two times while the receiver waits for a snapshot to free its log. A new attempt would fill it again. */
 export const ROOM_PATIENCE_MS = 300_000;
 const ROOM_RETRY_MS = 500;
+/** Time for which a step is sent again that the receiver has no memory for. Keys may expire there, or be deleted. */
+export const MEMORY_PATIENCE_MS = 30_000;
 /** Longest wait for kept pops. It outlasts the silence after which those of a lost node return. */
 const POPS_PATIENCE_MS = 30_000;
 /** Errors that another attempt would get too. */
@@ -203,7 +205,7 @@ export class MoveSource {
   /** Sends a step until the receiver has acknowledged it. Steps are numbered, so one may arrive twice. */
   *#insist({ attempt, to }: Giving<SlotSet>, copy: SlotCopy, args: () => readonly Arg[]): Job<Failure | undefined> {
     // Each kind of failure has its own patience, so that neither renews that of the other.
-    const failingMs = { room: 0, other: 0 };
+    const failingMs = { room: 0, memory: 0, other: 0 };
     for (let lastMs: number | undefined, hasWaited = false; ;) {
       const { giving, move } = this.#ownership;
       if (giving?.attempt !== attempt || (move === undefined && !giving.isClosed)) return NOT_CLOSED;
@@ -215,16 +217,18 @@ export class MoveSource {
       const nowMs = this.#server.monotonicMs();
       // Clients wait while the slots are closed, so that time stays short.
       const waitsForRoom = !giving.isClosed && code === 'no-room';
-      if (waitsForRoom && !hasWaited) {
-        this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
+      const waitsForMemory = !giving.isClosed && error.startsWith('OOM ');
+      if ((waitsForRoom || waitsForMemory) && !hasWaited) {
+        if (waitsForRoom) this.#server.log.warn({ to }, 'a move of slots waits for room in the log of its receiver');
+        else this.#server.log.warn({ to, error }, 'a move of slots waits for memory in its receiver');
         this.#roomWaits++;
         hasWaited = true;
       }
-      if (waitsForRoom) this.#lastNoRoomMs = nowMs;
-      failingMs[waitsForRoom ? 'room' : 'other'] += nowMs - (lastMs ?? nowMs);
+      if (waitsForRoom || waitsForMemory) this.#lastNoRoomMs = nowMs;
+      failingMs[waitsForRoom ? 'room' : waitsForMemory ? 'memory' : 'other'] += nowMs - (lastMs ?? nowMs);
       lastMs = nowMs;
       const isOver = failingMs.room >= ROOM_PATIENCE_MS || failingMs.other >= PATIENCE_MS;
-      const isFinal = FINAL.test(reply);
+      const isFinal = waitsForMemory ? failingMs.memory >= MEMORY_PATIENCE_MS : FINAL.test(reply);
       if (isFinal || !PASSING.test(reply) || isOver) return { text: receiverFault(to, error), isFinal };
       // Each try is logged there. A source that waits for its turn must not use up the room that another one needs.
       const isSparing = !giving.isClosed && nowMs - this.#lastNoRoomMs < ROOM_PATIENCE_MS;

@@ -1,0 +1,238 @@
+// Counts what writes make against the memory that the leader has found free: machine state. Nodes measure their memory
+// differently, so apply knows only the leader's last *grant* (src/server/room-grants.ts), and the declared bounds of the
+// writes since the leader looked. Bounds are too high, and deletions give nothing back, so a write that does not fit is
+// first only *held* (src/engine/machine/held-records.ts). Its node logs it again after the next grant, as a *retry*.
+//
+// What must hold:
+// - A write is refused only as a retry, and only if it does not fit into the room that the leader saw.
+// - A write that is held or refused has changed nothing. So a transaction or script is judged only before its first
+//   write. All its writes are counted.
+// - Without a grant nothing is counted, and the part is empty.
+import { isCount, isRecord } from '../../base/checks.ts';
+import { MiB } from '../../base/limits.ts';
+import type { Args } from '../../resp/args.ts';
+import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
+import { Gauge, type Growth, type Scene } from './gauge.ts';
+import { carriedBytes } from './sizes.ts';
+
+/** Scopes of an account besides the number of a cache's database. */
+export const [CEILING, MAXMEMORY] = [-2, -1];
+
+/** Growth from which a write may not use an account's slack. */
+export const LARGE_GROWTH_BYTES = MiB;
+/** Working memory of a write that the memory formula's reserve for load covers. */
+const WORKING_BYTES_FREE = 16 * MiB;
+
+/** Room under one limit. */
+export interface Account {
+  readonly scope: number;
+  /** Free memory when the leader looked; negative above the limit. */
+  readonly roomBytes: number;
+  /** Excess that small writes may cause. Their bounds are far too high, and a full cache must not hold them. */
+  readonly slackBytes: number;
+  /** Growth since the leader looked. In a grant: the former account's figure when the leader looked. */
+  spentBytes: number;
+}
+
+export interface Grant {
+  /** Number of grants that the leader had applied when it looked. */
+  readonly basis: number;
+  /** Last entry that the leader had applied; 0 if evictions or freeing were still making room for a held write. */
+  readonly answeredIndex: number;
+  readonly accounts: readonly Account[];
+}
+
+/** Memory that a write, or a transaction, asks for. */
+export interface Demand {
+  /** Memory that must be free under the ceiling. */
+  neededBytes: number;
+  /**
+   * Growth beyond what the record carries, which the gate has judged already. As in Redis, `maxmemory` and the caches'
+   * limits admit it whole while any room is left.
+   */
+  madeBytes: number;
+}
+
+export type Verdict = 'run' | 'hold' | 'above-ceiling' | 'above-maxmemory';
+
+const covers = ({ scope }: Account, db: number): boolean => scope < 0 || scope === db;
+
+function lacks({ scope, slackBytes }: Account, leftBytes: number, { neededBytes, madeBytes }: Demand): boolean {
+  if (scope === CEILING) return neededBytes > leftBytes + (neededBytes < LARGE_GROWTH_BYTES ? slackBytes : 0);
+  return madeBytes > 0 && leftBytes + (madeBytes < LARGE_GROWTH_BYTES ? slackBytes : 0) <= 0;
+}
+
+/** Returns the share of an account that is spent. */
+export const wearOf = ({ roomBytes, slackBytes, spentBytes }: Account): number =>
+  spentBytes / Math.max(roomBytes + slackBytes, LARGE_GROWTH_BYTES);
+
+interface State {
+  readonly grants: number;
+  readonly accounts: readonly Account[];
+  readonly answeredIndex: number;
+  readonly isSettled: boolean;
+  readonly wantedIndex: number;
+  readonly wantedBytes: number;
+}
+
+const EMPTY: State = { grants: 0, accounts: [], answeredIndex: 0, isSettled: false, wantedIndex: 0, wantedBytes: 0 };
+
+const isAccount = (value: unknown): value is Account =>
+  isRecord(value) && ['scope', 'roomBytes', 'slackBytes', 'spentBytes'].every((name) => Number.isInteger(value[name]));
+
+const isState = (value: unknown): value is State =>
+  isRecord(value) &&
+  ['grants', 'answeredIndex', 'wantedIndex', 'wantedBytes'].every((name) => isCount(value[name])) &&
+  typeof value['isSettled'] === 'boolean' &&
+  Array.isArray(value['accounts']) &&
+  value['accounts'].every(isAccount);
+
+export class Room implements MachinePart, State {
+  /** Number of grants that were applied. */
+  grants = 0;
+  accounts: readonly Account[] = [];
+  /** Writes that were held up to this entry have their grant, and may be logged again. */
+  answeredIndex = 0;
+  /** False if the leader was still making room at the last grant, which then refuses nothing. */
+  isSettled = false;
+  /** Last entry with a write that lacked room. */
+  wantedIndex = 0;
+  /** Largest `neededBytes` of the writes that wait for that grant. */
+  wantedBytes = 0;
+
+  // The other fields are no state: they last for one record at most.
+  /** True while a client's command runs outside a transaction, and so may be held. */
+  mayHold = false;
+  isRetry = false;
+  /** Set once the record is held or refused as a whole. */
+  stop: Exclude<Verdict, 'run'> | undefined;
+  /** Demand of the write that was measured last. */
+  readonly demand: Demand = { neededBytes: 0, madeBytes: 0 };
+  #growthBytes = 0;
+  #sentBytes = 0;
+  readonly #gauge = new Gauge();
+
+  get isLimited(): boolean {
+    return this.accounts.length > 0;
+  }
+
+  get isGrantOwed(): boolean {
+    return this.wantedIndex > this.answeredIndex;
+  }
+
+  /** True if so much is spent that the room which is left says little about the real one. */
+  get isWorn(): boolean {
+    return this.accounts.some((account) => wearOf(account) > 1 / 2);
+  }
+
+  /** Takes the leader's grant, unless another one has overtaken it. */
+  grant({ basis, answeredIndex, accounts }: Grant): void {
+    if (basis !== this.grants) return;
+    this.grants++;
+    this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => {
+      const former = this.accounts.find((account) => account.scope === scope);
+      return { scope, roomBytes, slackBytes, spentBytes: (former?.spentBytes ?? spentBytes) - spentBytes };
+    });
+    this.isSettled = answeredIndex !== 0;
+    this.answeredIndex = Math.max(this.answeredIndex, answeredIndex);
+    if (!this.isGrantOwed) this.wantedBytes = 0;
+  }
+
+  beginRecord(isRetry: boolean): void {
+    this.isRetry = isRetry;
+    this.mayHold = false;
+    this.stop = undefined;
+  }
+
+  /** Sets `demand` for a write that is about to run. With `isCarried`, its arguments stand in the record. */
+  measure(spec: { readonly grows: Growth | undefined }, scene: Scene, args: Args, isCarried: boolean): Demand {
+    const { demand } = this;
+    const growthBytes = (this.#growthBytes = this.#gauge.measure(spec, scene, args));
+    const hasCarried = isCarried && growthBytes > 0;
+    const sentBytes = (this.#sentBytes = hasCarried ? args.ends[args.count - 1]! - args.starts[0]! : 0);
+    // The bound rounds a value up by an eighth, but the gate admits a command whose length fits.
+    demand.neededBytes = growthBytes - (sentBytes >>> 3) + Math.max(0, this.#gauge.workingBytes - WORKING_BYTES_FREE);
+    demand.madeBytes = hasCarried ? growthBytes - carriedBytes(args) : growthBytes;
+    return demand;
+  }
+
+  /** Counts the write that was measured last. */
+  spend(db: number): void {
+    const { accounts } = this;
+    for (let i = 0; i < accounts.length; i++) {
+      const account = accounts[i]!;
+      if (account.scope === CEILING) account.spentBytes += this.#growthBytes;
+      else if (covers(account, db)) account.spentBytes += this.demand.madeBytes + this.#sentBytes;
+    }
+  }
+
+  /** Judges a demand of the present record. */
+  judge(demand: Demand, db: number): Verdict {
+    const { accounts } = this;
+    let verdict: Verdict = 'run';
+    for (let i = 0; i < accounts.length; i++) {
+      const account = accounts[i]!;
+      if (!covers(account, db) || !lacks(account, account.roomBytes - account.spentBytes, demand)) continue;
+      if (this.isRetry && this.isSettled && lacks(account, account.roomBytes, demand))
+        return account.scope === CEILING ? 'above-ceiling' : 'above-maxmemory';
+      verdict = 'hold';
+    }
+    return verdict;
+  }
+
+  /** Returns whether a large write, which cannot be held, would pass the ceiling. With `usesSlack` it gets that too. */
+  isTooLarge(neededBytes: number, usesSlack: boolean): boolean {
+    if (neededBytes < LARGE_GROWTH_BYTES) return false;
+    const account = this.accounts.find(({ scope }) => scope === CEILING);
+    if (account === undefined) return false;
+    return neededBytes > account.roomBytes - account.spentBytes + (usesSlack ? account.slackBytes : 0);
+  }
+
+  /** Asks the leader to look again, and to make room for a write of this entry if it can. */
+  want(index: number, neededBytes: number): void {
+    this.wantedIndex = index;
+    this.wantedBytes = Math.min(Math.max(this.wantedBytes, neededBytes), Number.MAX_SAFE_INTEGER);
+  }
+
+  /** Stops the present record with this verdict. */
+  stopRecord(verdict: Exclude<Verdict, 'run'>, index: number, neededBytes: number): void {
+    this.stop = verdict;
+    if (verdict === 'hold') this.want(index, neededBytes);
+  }
+
+  // --- MachinePart
+
+  get #state(): State {
+    const { grants, answeredIndex, isSettled, wantedIndex, wantedBytes } = this;
+    const accounts = this.accounts.map((account) => ({ ...account }));
+    return { grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes };
+  }
+
+  get digestText(): string {
+    return this.grants === 0 ? '' : `room=${JSON.stringify(this.#state)};`;
+  }
+
+  save(): SavedParts {
+    return { fields: this.grants === 0 ? {} : { room: this.#state } };
+  }
+
+  load({ fields: { room = EMPTY } }: PartSource): void {
+    if (!isState(room)) throw sidecarError('its count of free memory is damaged');
+    this.#take(room);
+  }
+
+  /** The members of a new cluster have other limits. */
+  beginCluster(): void {
+    this.#take(EMPTY);
+  }
+
+  #take({ grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes }: State): void {
+    Object.assign(this, { grants, answeredIndex, isSettled, wantedIndex, wantedBytes });
+    this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => ({
+      scope,
+      roomBytes,
+      slackBytes,
+      spentBytes,
+    }));
+  }
+}

@@ -1,0 +1,52 @@
+// Applies the leader's grants of room, and judges a client's command by them (src/commands/growth/room.ts).
+//
+// Payload of a `room` record: u53 basis | u53 answered index | u32 count | (scope, room, slack, spent)…
+// Each of the last four is signed: u16 1 if it is negative | u53 its absolute value.
+import type { CommandContext } from '../../commands/context.ts';
+import { Errors } from '../../commands/errors.ts';
+import type { Account, Demand, Grant, Room } from '../../commands/growth/room.ts';
+import type { ApplySink } from './apply-sink.ts';
+import { refuseWhole } from './read-only.ts';
+import { PayloadReader, type RecordBuilder, type RecordView } from './record-codec.ts';
+
+export function putGrant(builder: RecordBuilder, { basis, answeredIndex, accounts }: Grant): void {
+  builder.uint53(basis);
+  builder.uint53(answeredIndex);
+  builder.uint32(accounts.length);
+  for (const { scope, roomBytes, slackBytes, spentBytes } of accounts)
+    for (const value of [scope, roomBytes, slackBytes, spentBytes]) {
+      builder.uint16(Number(value < 0));
+      builder.uint53(Math.min(Math.floor(Math.abs(value)), Number.MAX_SAFE_INTEGER));
+    }
+}
+
+export function applyGrant(context: CommandContext, record: RecordView, room: Room): void {
+  if (context.old.growthIsNotCounted) return;
+  const reader = new PayloadReader(record.bytes, record.payload, record.end);
+  const signed = (): number => (reader.uint16() === 0 ? reader.uint53() : 0 - reader.uint53());
+  const [basis, answeredIndex] = [reader.uint53(), reader.uint53()];
+  const accounts: Account[] = [];
+  for (let left = reader.uint32(); left > 0; left--)
+    accounts.push({ scope: signed(), roomBytes: signed(), slackBytes: signed(), spentBytes: signed() });
+  room.grant({ basis, answeredIndex, accounts });
+  context.reply.ok();
+}
+
+/**
+ * Returns whether a client's record may run. Otherwise it is held, or has got its error. The text of that error may
+ * differ between nodes, since HOLDFAST ONCE does not remember it.
+ */
+export function admitsRecord(
+  context: CommandContext,
+  record: RecordView,
+  room: Room,
+  demand: Demand,
+  sink: ApplySink,
+): boolean {
+  const verdict = room.judge(demand, context.db.number);
+  if (verdict === 'run') return true;
+  room.stopRecord(verdict, context.entryIndex, demand.neededBytes);
+  if (verdict !== 'hold')
+    refuseWhole(context, record, (verdict === 'above-ceiling' ? sink.ceilingError?.() : undefined) ?? Errors.oom);
+  return false;
+}

@@ -1,0 +1,123 @@
+// Logs, as leader, how much memory is free under the ceiling, under `maxmemory` and in each cache. Apply counts the
+// growth of writes against that grant (src/commands/growth/room.ts).
+//
+// What must hold:
+// - A grant names what was spent when the leader looked, so writes that are under way, from any node or from an earlier
+//   leader, count against it.
+// - A held write gets a new grant. That one may refuse it only if no eviction and no freeing of memory would help.
+// - A cluster without a limit gets no grant, and an idle one none after its first.
+import { type Account, CEILING, LARGE_GROWTH_BYTES, MAXMEMORY, wearOf } from '../commands/growth/room.ts';
+import { RecordKind } from '../engine/machine/record-codec.ts';
+import { putGrant } from '../engine/machine/room-records.ts';
+import type { Eviction } from './eviction.ts';
+import type { ServerHost } from './host.ts';
+import { excessBytesOf } from './memory-ceiling.ts';
+import type { MemoryJudges } from './memory-gate.ts';
+import type { Service } from './service.ts';
+
+type Host = Pick<ServerHost, 'ceiling' | 'engine'>;
+
+/** Share of a grant that may be spent, or be too low, before the leader renews it. */
+const RENEWED_SHARE = 1 / 4;
+
+/** Returns whether an account differs so much from the real room that it should be renewed. */
+function isOutdated(account: Account | undefined, roomBytes: number): boolean {
+  if (account === undefined || roomBytes === Infinity) return (account === undefined) !== (roomBytes === Infinity);
+  const slackBytes = Math.max(account.slackBytes, LARGE_GROWTH_BYTES);
+  const gainBytes = roomBytes - (account.roomBytes - account.spentBytes);
+  return (
+    wearOf(account) > RENEWED_SHARE ||
+    gainBytes > RENEWED_SHARE * (Math.max(0, roomBytes) + slackBytes) ||
+    gainBytes < -slackBytes / 2
+  );
+}
+
+export class RoomGrants implements Service {
+  readonly #server: Host;
+  readonly #maxmemory: Eviction;
+  /** Judges of `maxmemory` and of the caches. */
+  readonly #limits: readonly Eviction[];
+  /** State of the last grant. After a failure the next one waits for a tick. */
+  #state: 'applied' | 'sent' | 'failed' = 'applied';
+
+  constructor(server: Host, { eviction, caches }: MemoryJudges) {
+    this.#server = server;
+    this.#maxmemory = eviction;
+    this.#limits = [eviction, ...caches];
+  }
+
+  tick(): void {
+    if (this.#state === 'failed') this.#state = 'applied';
+    this.applied();
+  }
+
+  applied(): void {
+    const { engine } = this.#server;
+    const { machine } = engine;
+    if (this.#state !== 'applied' || !engine.isLeader || engine.loading || machine.old.growthIsNotCounted) return;
+    const { room } = machine;
+    const isDue = this.#isDue;
+    if (!room.isGrantOwed && !isDue) return;
+    const isMakingRoom = this.#makeRoom();
+    if (isMakingRoom && !isDue) return;
+    const accounts = this.#accounts();
+    const grant = { basis: room.grants, answeredIndex: isMakingRoom ? 0 : machine.appliedIndex, accounts };
+    this.#state = 'sent';
+    engine.submitInternal(
+      RecordKind.room,
+      0,
+      (builder) => putGrant(builder, grant),
+      (error) => (this.#state = error === undefined ? 'applied' : 'failed'),
+    );
+  }
+
+  #accountOf(scope: number): Account | undefined {
+    const { accounts } = this.#server.engine.machine.room;
+    for (let i = 0; i < accounts.length; i++) if (accounts[i]!.scope === scope) return accounts[i];
+    return undefined;
+  }
+
+  get #isDue(): boolean {
+    if (isOutdated(this.#accountOf(CEILING), this.#ceilingRoomBytes)) return true;
+    for (const limit of this.#limits)
+      if (isOutdated(this.#accountOf(limit.database ?? MAXMEMORY), limit.roomBytes)) return true;
+    return false;
+  }
+
+  /** Memory of deleted values that is not freed yet. */
+  get #unfreedBytes(): number {
+    return this.#server.engine.machine.keyspace.pendingFreeBytes;
+  }
+
+  get #ceilingRoomBytes(): number {
+    const { ceiling } = this.#server;
+    // A `maxmemory` that rules alone decides on small writes, however far the data are above the ceiling.
+    const roomBytes = ceiling.isInForce ? ceiling.lowestRoomBytes : Math.max(0, ceiling.lowestRoomBytes);
+    return roomBytes - this.#unfreedBytes;
+  }
+
+  /** Evicts for the writes that are held. Returns true if they should wait for that, or for memory to be freed. */
+  #makeRoom(): boolean {
+    const { ceiling, engine } = this.#server;
+    let isMakingRoom = false;
+    for (const limit of this.#limits) if (!limit.isFull(0) && limit.roomBytes <= 0) isMakingRoom = true;
+    const { wantedBytes } = engine.machine.room;
+    if (wantedBytes < LARGE_GROWTH_BYTES || wantedBytes <= this.#ceilingRoomBytes) return isMakingRoom;
+    const lackingBytes = wantedBytes - ceiling.lowestRoomBytes;
+    return lackingBytes <= 0 || (!ceiling.isInForce && this.#maxmemory.evicts(lackingBytes)) || isMakingRoom;
+  }
+
+  #accounts(): Account[] {
+    const accounts: Account[] = [];
+    const add = (scope: number, roomBytes: number, slackBytes: number): void => {
+      const spentBytes = this.#accountOf(scope)?.spentBytes ?? 0;
+      if (roomBytes !== Infinity) accounts.push({ scope, roomBytes, slackBytes, spentBytes });
+    };
+    add(CEILING, this.#ceilingRoomBytes, excessBytesOf(this.#server.ceiling.lowest.bytes) + this.#unfreedBytes);
+    for (const limit of this.#limits) {
+      const { roomBytes } = limit;
+      add(limit.database ?? MAXMEMORY, roomBytes, roomBytes > 0 ? LARGE_GROWTH_BYTES : 0);
+    }
+    return accounts;
+  }
+}
