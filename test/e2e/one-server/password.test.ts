@@ -61,7 +61,8 @@ test('a new password closes every node to the old one, and a snapshotter with th
 test("without a cluster-secret, a snapshotter outlives a new password by its node's process password", async () => {
   const set = await StatefulSet.make(2);
   const store = ['--object-store', fs.mkdtempSync(`${set.dir}/bucket`)];
-  set.directives = (pod) => ['--cluster-secret', '', ...store, '--snapshotter', pod === 1 ? 'yes' : 'no'];
+  // A single node would make a secret. Beside a witness, the snapshotter's own node is always the leader.
+  set.directives = (pod) => ['--cluster-secret', '', ...store, '--member-data', pod === 0 ? 'yes' : 'no'];
   set.start(0, 1);
   await set.voting(0, 1);
   await until('the new password', async () => {
@@ -70,10 +71,10 @@ test("without a cluster-secret, a snapshotter outlives a new password by its nod
     return false;
   });
   // The restart ends the connection that the snapshotter made while no password was needed.
-  await set.kill(1);
-  set.start(1);
-  await answers(set, 1, 'new', 'SET k 1', /^OK$/);
-  await answers(set, 1, 'new', 'SAVE', /^OK$/);
+  await set.kill(0);
+  set.start(0);
+  await answers(set, 0, 'new', 'SET k 1', /^OK$/);
+  await answers(set, 0, 'new', 'SAVE', /^OK$/);
 });
 
 test('a witness and a member that was down refuse replaced logins, and their notes are encrypted', async () => {
@@ -112,7 +113,7 @@ test('a witness and a member that was down refuse replaced logins, and their not
     expect(fs.readFileSync(file, 'latin1')).not.toMatch(new RegExp(`alice|${hashOf('new')}`));
 });
 
-test('a single node without a cluster-secret saves and migrates after a restart', { tags: ['long'] }, async () => {
+test('a single node with its own secret saves and migrates after a restart', { tags: ['long'] }, async () => {
   const set = await StatefulSet.make(1);
   set.directives = () => ['--requirepass', 'old'];
   set.start(0);
