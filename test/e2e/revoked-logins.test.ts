@@ -278,11 +278,12 @@ test('a replaced member without its requirepass serves nobody without it, and a 
   passwords[SECOND] = '';
   set.start(SECOND);
   await until('the replaced member to serve', async () => {
-    expect(await world.ask(SECOND, ['default', 'wrong'], 'GET', 'k')).not.toBe('secret');
+    if ((await world.ask(SECOND, ['default', 'wrong'], 'GET', 'k')) === 'secret') world.accepted.add('a wrong login');
     return (await world.ask(SECOND, ['default', 'first'], 'GET', 'k')) === 'secret';
   });
   await set.voting(...set.all);
   expect(await world.ask(SECOND, ['default', 'wrong'], 'GET', 'k')).toMatchObject({ code: 'NOAUTH' });
+  expect([...world.accepted]).toEqual([]);
 
   passwords[SECOND] = 'first';
   await world.restart(SECOND);

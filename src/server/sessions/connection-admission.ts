@@ -59,7 +59,12 @@ export class ConnectionAdmission {
         logger,
       },
     } = this.#server;
-    if (values['protected-mode'] && accounts.isOpen && !socket.isLoopback && !socket.isUnix) {
+    if (
+      values['protected-mode'] &&
+      (accounts.isOpen || accounts.awaitsPassword) &&
+      !socket.isLoopback &&
+      !socket.isUnix
+    ) {
       // A client without an address may well have been local, as health checks are that connect and reset.
       if (socket.remoteAddr !== UNKNOWN_ADDRESS)
         logger.warn({ client: socket.remoteAddr }, 'a client was refused: protected mode, no password');

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { hashOf } from '../../../src/commands/acl/user.ts';
 import { CONNECT_MS_MAX } from '../../../src/server/sessions/last-logins.ts';
-import type { ManualNode } from '../manual-node.ts';
+import { type ManualNode, ManualSocket } from '../manual-node.ts';
 import { ignore, Members, NOTE } from './line-members.ts';
 
 const ACL = '/users.acl';
@@ -352,6 +352,10 @@ describe('a replaced member without its requirepass', () => {
     for (const command of ['DBSIZE', 'CONFIG SET requirepass mine', 'AUTH default any'])
       expect(replyOf(node, command)).toMatch(/^-(LOADING|CLUSTERDOWN)/);
     expect(replyOf(node, 'PING')).toBe('+PONG');
+    // The cluster may turn out to have no password, so protected mode still holds.
+    const remote = Object.assign(new ManualSocket(99, node), { isLoopback: false });
+    node.server.connected(remote);
+    expect(remote.take()).toMatch(/^-DENIED/);
     members.meet(1, 2);
     expect([replyOf(node, 'PING'), await lateReplyOf(node, 'AUTH wrong')]).toEqual(['-NOAUTH', '-WRONGPASS']);
     expect(await lateReplyOf(node, 'AUTH root')).toBe('+OK');
