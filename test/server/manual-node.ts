@@ -122,7 +122,7 @@ export class ManualSocket implements ClientSocket {
   readonly localAddr: string;
   readonly fd = 8;
   readonly isUnix = false;
-  readonly isLoopback = true;
+  readonly isLoopback: boolean;
   readonly isTls = false;
   bufferedBytes = 0;
   /** False: the peer reads nothing, and what is written stays. */
@@ -134,7 +134,8 @@ export class ManualSocket implements ClientSocket {
   readonly #node: ManualNode;
   #waiting: { bytes: number; done: () => void }[] = [];
 
-  constructor(id: number, node: ManualNode, port = 6379) {
+  constructor(id: number, node: ManualNode, port = 6379, isLoopback = true) {
+    this.isLoopback = isLoopback;
     this.localAddr = `127.0.0.1:${port}`;
     this.id = id;
     this.#node = node;

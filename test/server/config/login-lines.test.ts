@@ -353,9 +353,7 @@ describe('a replaced member without its requirepass', () => {
       expect(replyOf(node, command)).toMatch(/^-(LOADING|CLUSTERDOWN)/);
     expect(replyOf(node, 'PING')).toBe('+PONG');
     // The cluster may turn out to have no password, so protected mode still holds.
-    const remote = Object.assign(new ManualSocket(99, node), { isLoopback: false });
-    node.server.connected(remote);
-    expect(remote.take()).toMatch(/^-DENIED/);
+    expect(new ManualSocket(99, node, 6379, false).take()).toMatch(/^-DENIED/);
     members.meet(1, 2);
     expect([replyOf(node, 'PING'), await lateReplyOf(node, 'AUTH wrong')]).toEqual(['-NOAUTH', '-WRONGPASS']);
     expect(await lateReplyOf(node, 'AUTH root')).toBe('+OK');
