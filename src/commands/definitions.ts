@@ -3,6 +3,7 @@
 import { MiB } from '../base/limits.ts';
 import { Key } from '../base/registry.ts';
 import { sha1Hex } from '../base/sha.ts';
+import type { IndexBounds } from './growth/gauge.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 import type { Stamps } from './stamps.ts';
 
@@ -23,6 +24,8 @@ export class Definitions implements MachinePart {
   #digestText: string | undefined;
   /** Number that rises with each change on this node. Apply does not depend on it. */
   changes = 0;
+  /** Bounds on the memory of what is derived, set by the feature that derives it. */
+  bounds: IndexBounds | undefined;
 
   constructor(stamps: Stamps) {
     this.#stamps = stamps;

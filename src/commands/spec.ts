@@ -131,7 +131,7 @@ function specOf(
     propagates: fields.propagates,
     isPortable: fields.isPortable,
     events: fields.events,
-    grows: fields.grows ?? (flags.includes('denyoom') ? 'carried' : undefined),
+    grows: fields.grows,
     repliesAlike: fields.repliesAlike,
     onlyMoves: fields.onlyMoves,
     popsElements: fields.popsElements,

@@ -1,7 +1,7 @@
 // Finds the declaration of a decoded command without making a string, and derives full names and errors.
 //
 // What must hold: names are lower case and unique among their siblings; subcommands have no subcommands; every
-// write declares its effects, and every session command what it concerns.
+// write declares its effects and its growth, and every session command what it concerns.
 // `lookup` is a hot path and indexes typed arrays directly.
 import { assert, must } from '../base/assert.ts';
 import { lacksCommand } from '../old/arrivals.ts';
@@ -73,10 +73,18 @@ class NameIndex {
   }
 }
 
-function assertEffects(spec: CommandSpec | undefined): void {
+function assertWrite(spec: CommandSpec | undefined): void {
   assert(
     spec?.class !== 'write' || (spec.propagates !== undefined && spec.events !== undefined),
     () => `the write '${spec?.name}' does not declare how it propagates, and which events it sends`,
+  );
+  assert(
+    spec?.class !== 'write' || spec.grows !== undefined,
+    () => `the write '${spec?.name}' does not declare how it grows`,
+  );
+  assert(
+    spec?.grows !== 'never' || !spec.flags.includes('denyoom'),
+    () => `'${spec?.name}' has the flag denyoom, and yet declares that it never grows`,
   );
 }
 
@@ -100,7 +108,7 @@ export class CommandTable implements Declarations {
     this.#commands = new NameIndex(this.specs);
     for (const spec of this.specs) {
       for (const each of [spec, spec.alone, spec.instead?.spec, ...(spec.subcommands ?? [])]) {
-        assertEffects(each);
+        assertWrite(each);
         assertPlace(each);
       }
       this.#fullNames.set(spec, spec.name);

@@ -14,6 +14,7 @@ import { ManualNode } from '../server/manual-node.ts';
 const NEWER = family({ group: 'string' })('newer', {
   arity: 2,
   flags: ['write'],
+  grows: 'carried',
   propagates: wholeKeys,
   events: noEvents,
   keys: ONE_KEY,

@@ -62,6 +62,7 @@ const tally: Feature = {
   subcommands: [
     command('tally', {
       flags: ['write'],
+      grows: 'carried',
       propagates: changesNoKey,
       events: noEvents,
       handler: ({ parts, reply }) => reply.integer(++parts.get(TALLY).count),

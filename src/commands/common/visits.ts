@@ -40,7 +40,7 @@ export const lookupSteps = (bytes: number): number => Steps.lookup + bytes * Ste
 export const changeSteps = (bytes: number): number => Steps.change + bytes * Steps.hashedByte;
 
 /** Returns the steps of an average search through a packed value; 0 for other forms, and for a missing key. */
-export function searchSteps({ keyspace }: CommandContext, key: Handle): number {
+export function searchSteps({ keyspace }: Pick<CommandContext, 'keyspace'>, key: Handle): number {
   if (key === 0 || keyspace.packedLength(key) === undefined || keyspace.encoding(key) === Encoding.intset) return 0;
   return (keyspace.values(keyspace.type(key)).count(key) * Steps.packedEntry) / 2;
 }

@@ -15,6 +15,7 @@ import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { RdbStream } from '../stream/layout.ts';
 import { settingsKeepingForm } from '../zset/zsets.ts';
 import { withLongBacklens, withShortBacklens } from './ambiguous-payloads.ts';
+import { restoring } from './growth.ts';
 import { payloadForAnyServer, PayloadReader, payloadOf } from './payload.ts';
 
 const busyKey = 'BUSYKEY Target key name already exists.';
@@ -156,6 +157,7 @@ export const dumpCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update'],
     categories: ['keyspace', 'dangerous'],
     summary: "Makes a key of what DUMP gave, Redis's too",
+    grows: restoring,
     propagates: asRestore,
     events: restoreEvents,
     handler: handleRestore,

@@ -14,12 +14,15 @@ import { spanAt } from '../arguments.ts';
 import { replyOutcome } from '../common/reply-forms.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
 import { type CommandSpec, family } from '../spec.ts';
 import { findGroup, noSuchGroup } from '../stream/groups.ts';
+import { addingReceipt } from '../stream/growth.ts';
 import { addReceipt, forgetReceipts } from '../stream/idempotence.ts';
 import { addOne, IDMP_DUPLICATES, STREAM_ENTRY_BYTES_MAX } from '../stream/layout.ts';
 import { areConsumerTimes } from '../stream/reader.ts';
 import { badId, idAt, streamsOf, tooLarge } from '../stream/values.ts';
+import { lengthAt, moving } from '../string/growth.ts';
 import { fitsItem, setTrailer } from '../string/items.ts';
 import { Audience, type Propagation } from './effects.ts';
 import { noEvents } from './events.ts';
@@ -109,6 +112,12 @@ function applyEffect(context: CommandContext): string | undefined {
   return error;
 }
 
+/** Bounds a receipt, a consumer, or the trailer of a string, which moves to a longer block. */
+function effectGrowth(gauge: Gauge): number {
+  const length = lengthAt(gauge, KEY);
+  return length > 0 ? moving(gauge, length, length) : addingReceipt();
+}
+
 const toHoldfast: Propagation = (effects, { args }) => effects.writeArgs(effects.keys.all[0], args, Audience.holdfast);
 
 export const effectSubcommand: CommandSpec = family({ group: 'holdfast' })('effect', {
@@ -119,6 +128,7 @@ export const effectSubcommand: CommandSpec = family({ group: 'holdfast' })('effe
   keyFlags: ['RW', 'update'],
   since: '0.1.0',
   summary: "Sets the bookkeeping of a key to another cluster's",
+  grows: effectGrowth,
   propagates: toHoldfast,
   events: noEvents,
   handler: (context) => replyOutcome(context.reply, applyEffect(context)),

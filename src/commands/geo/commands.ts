@@ -6,10 +6,10 @@ import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { editZset, isZset, MEMBER_BYTES_MAX, memberTooLong, readZset } from '../zset/values.ts';
+import { addingMembers, editZset, isZset, MEMBER_BYTES_MAX, memberTooLong, readZset } from '../zset/values.ts';
 import { distance } from './area.ts';
 import { geohashOf, locate, Place, scoreAt } from './cells.ts';
-import { handleSearch } from './search.ts';
+import { handleSearch, type SearchForm, searchGrowth } from './search.ts';
 import { parsePlace, parseUnit, replyDistance, replyPlace } from './values.ts';
 
 const place = new Place();
@@ -127,6 +127,10 @@ function pushRadiusKeys(args: Args, push: (position: number) => void): void {
   if (at !== 0) push(at);
 }
 
+const AROUND_PLACE: SearchForm = { source: 1, center: 'place', options: 6, stores: 'by option' };
+const AROUND_MEMBER: SearchForm = { source: 1, center: 'member', options: 5, stores: 'by option' };
+const STORING: SearchForm = { source: 2, center: 'option', options: 3, stores: 'always' };
+
 const command = family({ group: 'geo', categories: ['geo'], keys: ONE_KEY, since: '3.2.0', complexity: searchCost });
 
 export const geoCommands: readonly CommandSpec[] = [
@@ -138,6 +142,7 @@ export const geoCommands: readonly CommandSpec[] = [
     summary: 'Adds members to a sorted set whose scores are places, or moves them',
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: parseAdd,
+    grows: (gauge) => addingMembers(gauge, Math.floor((gauge.args.count - 2) / 3)),
     propagates: asSent,
     events: eventThenDel('z', 'zadd'),
     handler: handleGeoadd,
@@ -182,9 +187,10 @@ export const geoCommands: readonly CommandSpec[] = [
     keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
     summary: 'Returns members within a distance from a place, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
+    grows: (gauge) => searchGrowth(gauge, AROUND_PLACE),
     propagates: wholeKeys,
     events: storeEvents('z', 'georadiusstore'),
-    handler: (context) => handleSearch(context, { source: 1, center: 'place', options: 6, stores: 'by option' }),
+    handler: (context) => handleSearch(context, AROUND_PLACE),
   }),
   command('georadius_ro', {
     usage:
@@ -209,9 +215,10 @@ export const geoCommands: readonly CommandSpec[] = [
     keyFlags: ['RO', 'access', '/', 'OW', 'update', '/', 'OW', 'update'],
     summary: 'Returns members within a distance from one of them, or stores them',
     readsWhen: (args) => storeKeyAt(args) === 0,
+    grows: (gauge) => searchGrowth(gauge, AROUND_MEMBER),
     propagates: wholeKeys,
     events: storeEvents('z', 'georadiusstore'),
-    handler: (context) => handleSearch(context, { source: 1, center: 'member', options: 5, stores: 'by option' }),
+    handler: (context) => handleSearch(context, AROUND_MEMBER),
   }),
   command('georadiusbymember_ro', {
     usage: 'key member radius:double (M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC|DESC]',
@@ -241,8 +248,9 @@ export const geoCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     since: '6.2.0',
     summary: 'Stores members within a circle, a box or a polygon under another key',
+    grows: (gauge) => searchGrowth(gauge, STORING),
     propagates: wholeKeys,
     events: storeEvents('z', 'geosearchstore'),
-    handler: (context) => handleSearch(context, { source: 2, center: 'option', options: 3, stores: 'always' }),
+    handler: (context) => handleSearch(context, STORING),
   }),
 ];

@@ -4,8 +4,11 @@ import { int32, integerClamped } from '../arguments.ts';
 import { changeSteps, Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
-import { parseScore } from '../zset/arguments.ts';
-import { editZset, readZset } from '../zset/values.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { ZSET_MEMBER_BYTES } from '../growth/sizes.ts';
+import { Members } from '../growth/values.ts';
+import { parseScore, type Searcher } from '../zset/arguments.ts';
+import { editZset, gaugedZset, readZset } from '../zset/values.ts';
 import type { ZsetView } from '../zset/view.ts';
 import { Area, cellsOf, distanceWithin } from './area.ts';
 import { locate, Place, scoreOfCell } from './cells.ts';
@@ -157,7 +160,7 @@ function parseHead(args: Args, form: SearchForm, view: ZsetView, { area }: Query
 }
 
 /** Returns errors as text. */
-function parseQuery({ args, old }: CommandContext, form: SearchForm, view: ZsetView): Query | string {
+function parseQuery({ args, old }: Searcher, form: SearchForm, view: ZsetView): Query | string {
   const query = new Query();
   const error = parseHead(args, form, view, query);
   if (error !== undefined) return error;
@@ -196,7 +199,7 @@ const AREA_STEPS = 400;
 const TEST_STEPS = 10;
 
 /** Adds members in the area, up to `sizeMax`. */
-function collect(context: CommandContext, view: ZsetView, area: Area, found: Found, sizeMax: number): void {
+function collect(context: Searcher, view: ZsetView, area: Area, found: Found, sizeMax: number): void {
   // Each member is tested against every edge of a polygon, which takes two arguments.
   const testSteps = TEST_STEPS + (area.polygon === undefined ? 0 : context.args.count / 2);
   context.visit(AREA_STEPS);
@@ -219,7 +222,7 @@ function collect(context: CommandContext, view: ZsetView, area: Area, found: Fou
   }
 }
 
-function search(context: CommandContext, view: ZsetView, { area, any, count, order }: Query): Found {
+function search(context: Searcher, view: ZsetView, { area, any, count, order }: Query): Found {
   // COUNT wants the nearest, unless ANY is given.
   const sorted = order ?? (count > 0 && !any ? 'asc' : undefined);
   const found = new Found(sorted, count === 0 ? Infinity : count);
@@ -266,6 +269,24 @@ function store(context: CommandContext, view: ZsetView, query: Query, found: Fou
   if (old !== 0) db.release(old);
   context.dirty += found.size > 0 ? found.size : Number(old !== 0);
   reply.integer(found.size);
+}
+
+/** Working memory of Found for each entry, while it doubles or sorts. */
+const FOUND_BYTES = 48;
+
+/** Bounds a stored result by searching: an area may hold any share of the members. */
+export function searchGrowth(gauge: Gauge, form: SearchForm): number {
+  const view = gaugedZset(gauge, form.source);
+  const query = parseQuery(gauge, form, view);
+  if (typeof query === 'string' || query.storeAt === 0) return 0;
+  const found = search(gauge, view, query);
+  const members = new Members();
+  for (let i = 0; i < found.size; i++) {
+    view.loadEntry(found.entry(i));
+    members.add(view.memberEnd - view.memberStart);
+  }
+  gauge.borrow(found.size * FOUND_BYTES);
+  return members.storedBytes(gauge, ZSET_MEMBER_BYTES);
 }
 
 export function handleSearch(context: CommandContext, form: SearchForm): void {

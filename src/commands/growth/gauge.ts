@@ -5,12 +5,13 @@
 //   or the tier. Every node must refuse the same records.
 // - A bound changes nothing, not even an access clock, and costs no more than its command.
 // - A bound takes any arguments of the right arity. A call that will fail may have any bound.
-import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
-import type { Old } from '../../old/old.ts';
+// - Nothing is credited for what a write overwrites: a snapshot may still hold that.
+import { must } from '../../base/assert.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Database } from '../../store/keyspace/database.ts';
-import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Handle, ValueType } from '../../store/keyspace/types.ts';
+import type { CommandContext } from '../context.ts';
+import { DEFINITIONS } from '../definitions.ts';
 import { carriedBytes } from './sizes.ts';
 
 /** Returns the most bytes by which a write can grow the machine, beyond `carriedBytes` of its arguments. */
@@ -25,48 +26,104 @@ export type Bound = (gauge: Gauge) => number;
 export type Growth = 'never' | 'carried' | 'called' | Bound;
 
 /** Fields of CommandContext that a bound depends on. */
-export interface Scene {
-  readonly keyspace: Keyspace;
-  readonly settings: ReplicatedSettings;
-  readonly db: Database;
-  readonly old: Old;
-  readonly overMs: number;
+export type Scene = Readonly<
+  Pick<CommandContext, 'keyspace' | 'settings' | 'db' | 'old' | 'overMs' | 'parts' | 'scripting'>
+>;
+
+/** Bounds on what the indexes add for a change of the key at argument `i`, in database 0. */
+export interface IndexBounds {
+  /** The arguments [from, to) go into the value: a hash's fields and values, or JSON texts at `places` places. */
+  ofArguments(gauge: Gauge, type: ValueType, i: number, from: number, to: number, places: number): number;
+  /** The key gets the value of another. */
+  ofValue(gauge: Gauge, i: number, source: Handle): number;
+  /** The key gets a value with so many bytes of unknown texts. */
+  ofBytes(gauge: Gauge, type: ValueType, i: number, textBytes: number): number;
 }
+
+/** Deepest nesting of writes that nodes send: a step has parts, and a part is a command. */
+const DEPTH_MAX = 2;
 
 export class Gauge {
   /** State and arguments of the write that is being measured. */
-  scene!: Scene;
+  keyspace!: Scene['keyspace'];
+  settings!: Scene['settings'];
+  db!: Database;
+  old!: Scene['old'];
+  overMs = 0;
   args!: Args;
   /**
    * Most memory that the last measured write needs beyond its growth, and gives back when it ends: a result that is
    * built before it is stored, or the old form of a value that is copied.
    */
   workingBytes = 0;
+  #scene!: Scene;
+  #depth = 0;
 
   /** Returns the most bytes by which the write can grow the machine, and sets `workingBytes`. 0 for other commands. */
   measure({ grows }: { readonly grows: Growth | undefined }, scene: Scene, args: Args): number {
     this.workingBytes = 0;
     if (typeof grows !== 'function') return grows === 'carried' ? carriedBytes(args) : 0;
-    this.scene = scene;
+    this.#scene = scene;
+    this.keyspace = scene.keyspace;
+    this.settings = scene.settings;
+    this.db = scene.db;
+    this.old = scene.old;
+    this.overMs = scene.overMs;
     this.args = args;
     return carriedBytes(args) + Math.ceil(grows(this));
   }
 
+  /** Returns the bound of a write that the measured one runs on a hidden database, where no deadline counts. */
+  measureInner(args: Args, db: Database): number {
+    const { table } = must(this.#scene.scripting, 'the machine has a table of commands');
+    const spec = table.lookup(args);
+    return spec?.class !== 'write' || table.argumentsError(spec, args) !== undefined
+      ? 0
+      : this.measureAs(spec.grows, args, db);
+  }
+
+  /** Does what `measureInner` does, for arguments that name no command. */
+  measureAs(grows: Growth | undefined, args: Args, db: Database): number {
+    if (this.#depth === DEPTH_MAX) return 0;
+    const { keyspace, old, parts, scripting, settings } = this.#scene;
+    const inner = new Gauge();
+    inner.#depth = this.#depth + 1;
+    const bytes = inner.measure({ grows }, { keyspace, old, parts, scripting, settings, db, overMs: 0 }, args);
+    this.workingBytes = Math.max(this.workingBytes, inner.workingBytes);
+    return bytes;
+  }
+
   /** Returns the live key at argument `i`, or 0. */
-  find(i: number, db: Database = this.scene.db): Handle {
+  find(i: number, db: Database = this.db): Handle {
     const { bytes, starts, ends } = this.args;
-    const key = db.find(bytes, starts[i]!, ends[i]!);
-    return key === 0 || db.isExpired(key, this.scene.overMs) ? 0 : key;
+    return this.findNamed(bytes, starts[i]!, ends[i]!, db);
+  }
+
+  findNamed(bytes: Uint8Array, start: number, end: number, db: Database = this.db): Handle {
+    const key = db.find(bytes, start, end);
+    return key === 0 || db.isExpired(key, this.overMs) ? 0 : key;
   }
 
   /** Returns the live key at argument `i` if it has this type, or 0. */
   findOf(type: ValueType, i: number): Handle {
     const key = this.find(i);
-    return key !== 0 && this.scene.keyspace.type(key) === type ? key : 0;
+    return key !== 0 && this.keyspace.type(key) === type ? key : 0;
+  }
+
+  /** Returns undefined if no index covers the database. */
+  indexesOf(db: Database = this.db): IndexBounds | undefined {
+    if (db.number !== 0) return undefined;
+    const definitions = this.#scene.parts.get(DEFINITIONS);
+    return definitions.texts.size === 0 ? undefined : definitions.bounds;
   }
 
   /** Adds to `workingBytes`. */
   borrow(bytes: number): void {
     this.workingBytes += Math.ceil(bytes);
+  }
+
+  /** Stands in for CommandContext.visit, in code that bounds share with handlers. A script does not pay for a bound. */
+  visit(): void {
+    // Nothing is counted.
   }
 }

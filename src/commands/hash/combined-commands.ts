@@ -8,6 +8,7 @@ import { pairsError, setPairs } from './commands.ts';
 import { fieldsError } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
 import { type FieldOptions, GETEX_SYNTAX, parseFieldOptions, SETEX_SYNTAX } from './field-options.ts';
+import { settingDatedFields, settingDeadlines } from './growth.ts';
 import { asFields } from './propagation.ts';
 import { dropRunOut, findField, isHash, refuseArguments } from './values.ts';
 
@@ -106,6 +107,7 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'delete'],
     summary: 'Returns the values of fields of a hash and deletes the fields',
+    grows: 'never',
     propagates: byHandler,
     events: noEvents,
     handler: handleGetdel,
@@ -117,6 +119,7 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
     summary: 'Returns the values of fields of a hash and sets or removes their deadlines',
+    grows: settingDeadlines,
     propagates: byHandler,
     events: noEvents,
     handler: handleGetex,
@@ -133,6 +136,7 @@ export const combinedFieldCommands: readonly CommandSpec[] = [
       const options = SETEX_SYNTAX.parse(args, 0);
       return typeof options === 'string' ? undefined : pairsError(args, options.first, options.end);
     },
+    grows: settingDatedFields,
     propagates: asFields(setexPairs),
     events: setFieldsEvents('hset', setexPairs),
     handler: handleSetex,

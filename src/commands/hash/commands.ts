@@ -13,6 +13,7 @@ import { asSent } from '../effects/propagation.ts';
 import { Errors, longPair, wrongArity } from '../errors.ts';
 import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { settingFields, settingFloat, settingInteger } from './growth.ts';
 import { asField } from './propagation.ts';
 import { dropRunOut, findField, hashesOf, isHash } from './values.ts';
 
@@ -220,6 +221,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'delete'],
     summary: 'Deletes fields of a hash',
     complexity: 'O(N) where N is the number of fields given',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('h', 'hdel'),
     changesNothing: firstKeyIsAbsent,
@@ -232,6 +234,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     summary: 'Adds a whole number to the number in a field of a hash',
     validate: (args) => (isInteger64(args, 3) ? undefined : Errors.notInteger),
+    grows: settingInteger,
     propagates: asField,
     events: setFieldsEvents('hincrby'),
     handler: handleHincrby,
@@ -243,6 +246,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'update'],
     since: '2.6.0',
     summary: 'Adds a decimal number to the number in a field of a hash',
+    grows: settingFloat,
     propagates: asField,
     events: setFieldsEvents('hincrbyfloat'),
     handler: handleHincrbyfloat,
@@ -255,6 +259,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     summary: 'Sets fields of a hash; HSET does the same',
     complexity: 'O(N) where N is the number of fields set',
     validate: (args) => validatePairs(args, 'hmset'),
+    grows: settingFields,
     propagates: asSent,
     events: setFieldsEvents('hset'),
     handler: (context) => handleHset(context, 'hmset'),
@@ -267,6 +272,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     summary: 'Sets fields of a hash',
     complexity: 'O(N) where N is the number of fields set',
     validate: (args) => validatePairs(args, 'hset'),
+    grows: settingFields,
     propagates: asSent,
     events: setFieldsEvents('hset'),
     handler: (context) => handleHset(context, 'hset'),
@@ -278,6 +284,7 @@ export const hashWriteCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'insert'],
     summary: 'Sets a field of a hash, only if it does not exist',
     validate: pairsError,
+    grows: settingFields,
     propagates: asField,
     events: setFieldsEvents('hset'),
     handler: handleHsetnx,

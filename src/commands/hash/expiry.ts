@@ -7,6 +7,7 @@ import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { fieldsError } from './field-arguments.ts';
 import { FieldChange } from './field-change.ts';
 import { type DeadlineCondition, expireSyntax, type FieldSyntax, parseFieldOptions } from './field-options.ts';
+import { settingDeadlines } from './growth.ts';
 import { findField, hashesOf, isHash, refuseArguments } from './values.ts';
 
 const NO_FIELD = -2;
@@ -104,6 +105,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out in so many seconds',
+    grows: settingDeadlines,
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HEXPIRE),
@@ -114,6 +116,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out at a time in seconds',
+    grows: settingDeadlines,
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HEXPIREAT),
@@ -132,6 +135,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Removes the deadlines of fields of a hash',
+    grows: 'never',
     propagates: byHandler,
     events: noEvents,
     handler: handlePersist,
@@ -142,6 +146,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out in so many milliseconds',
+    grows: settingDeadlines,
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HPEXPIRE),
@@ -152,6 +157,7 @@ export const fieldExpiryCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'update'],
     summary: 'Has fields of a hash run out at a time in milliseconds',
+    grows: settingDeadlines,
     propagates: byHandler,
     events: noEvents,
     handler: (context) => handleExpire(context, HPEXPIREAT),

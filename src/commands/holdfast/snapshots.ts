@@ -130,6 +130,7 @@ export const snapshotSubcommands: readonly CommandSpec[] = [
       const record = publishArguments(args, 0);
       return typeof record === 'string' ? record : undefined;
     },
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: publish,

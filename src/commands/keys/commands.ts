@@ -9,7 +9,7 @@ import { copyEvents, delEvent, moveEvents, renameEvents } from '../effects/event
 import { asDeletions, jointly, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import type { Gauge } from '../growth/gauge.ts';
-import { copyBytes } from '../growth/values.ts';
+import { copyBytes, indexedBytes } from '../growth/values.ts';
 import { allKeysAreAbsent } from '../no-change.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 
@@ -18,7 +18,7 @@ function sameArguments({ args }: CommandContext, i: number, j: number): boolean 
 }
 
 /** Returns an error text for a faulty number. */
-function databaseAt(context: CommandContext, i: number): Database | string {
+function databaseAt(context: Pick<CommandContext, 'args' | 'keyspace'>, i: number): Database | string {
   const number = int32(context.args, i);
   if (typeof number === 'string') return number;
   if (number < 0 || number >= context.keyspace.databases) return Errors.invalidDbIndex;
@@ -98,10 +98,21 @@ const asCopy: Propagation = (effects, running) => {
   effects.writeArgs(undefined, running.args, Audience.holdfast | (redisCopies ? Audience.redis : 0));
 };
 
+function databaseIn(gauge: Gauge, i: number): Database {
+  const db = databaseAt(gauge, i);
+  return typeof db === 'string' ? gauge.db : db;
+}
+
 function copyGrowth(gauge: Gauge): number {
   const key = gauge.find(1);
-  return key === 0 ? 0 : copyBytes(gauge.scene.keyspace, key);
+  if (key === 0) return 0;
+  let { db } = gauge;
+  for (let i = 3; i + 1 < gauge.args.count; i++) if (gauge.args.is(i, 'DB')) db = databaseIn(gauge, ++i);
+  return copyBytes(gauge, key) + indexedBytes(gauge, 2, key, db);
 }
+
+const renameGrowth = (gauge: Gauge): number => indexedBytes(gauge, 2, gauge.find(1));
+const moveGrowth = (gauge: Gauge): number => indexedBytes(gauge, 1, gauge.find(1), databaseIn(gauge, 2));
 
 function handleCopy(context: CommandContext): void {
   const { args, reply, db } = context;
@@ -155,6 +166,7 @@ export const keyCommands: readonly CommandSpec[] = [
     keyFlags: ['RM', 'delete'],
     summary: 'Deletes keys',
     complexity: 'O(N) where N is the number of keys, plus the elements of each',
+    grows: 'never',
     propagates: asDeletions,
     events: delEvent,
     changesNothing: allKeysAreAbsent,
@@ -169,6 +181,7 @@ export const keyCommands: readonly CommandSpec[] = [
     since: '4.0.0',
     summary: 'Deletes keys, as DEL does',
     complexity: 'O(N) where N is the number of keys',
+    grows: 'never',
     propagates: asDeletions,
     events: delEvent,
     changesNothing: allKeysAreAbsent,
@@ -214,6 +227,7 @@ export const keyCommands: readonly CommandSpec[] = [
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'update'],
     summary: 'Gives a key another name, in place of what had it',
+    grows: renameGrowth,
     propagates: jointly(wholeKeys),
     events: renameEvents,
     handler: (context) => handleRename(context, false),
@@ -225,6 +239,7 @@ export const keyCommands: readonly CommandSpec[] = [
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'OW', 'insert'],
     summary: 'Gives a key another name, only if no key has it',
+    grows: renameGrowth,
     propagates: jointly(wholeKeys),
     events: renameEvents,
     handler: (context) => handleRename(context, true),
@@ -237,6 +252,7 @@ export const keyCommands: readonly CommandSpec[] = [
     keys: ONE_KEY,
     keyFlags: ['RW', 'access', 'update'],
     summary: 'Moves a key to another database',
+    grows: moveGrowth,
     propagates: jointly(wholeKeys),
     events: moveEvents,
     handler: handleMove,

@@ -60,6 +60,7 @@ export const importSubcommands: readonly CommandSpec[] = [
     flags: ['write', 'admin', 'noscript'],
     since: '0.1.0',
     summary: 'What follows in this transaction comes from a server that deletes expired keys itself',
+    grows: 'carried',
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => {

@@ -18,6 +18,7 @@ import { Errors } from '../errors.ts';
 import { isKept } from '../pops/keeping.ts';
 import { family, type CommandSpec } from '../spec.ts';
 import { moveElement, parseMultiPop, popSome } from './commands.ts';
+import { movingByEnd, movingTail } from './growth.ts';
 import { asLmove, asRpoplpush } from './propagation.ts';
 import { endAt, popElements, pushAt } from './values.ts';
 
@@ -71,6 +72,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     summary: 'Takes the first element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => timeoutError(args, args.count - 1),
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('l', 'lpop'),
     handler: (context) => handlePop(context, true),
@@ -86,6 +88,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     summary: 'Takes the last element of the first list that there is, or waits for one',
     complexity: 'O(N) where N is the number of keys',
     validate: (args) => timeoutError(args, args.count - 1),
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('l', 'rpop'),
     handler: (context) => handlePop(context, false),
@@ -101,6 +104,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     summary: 'Takes elements from the first list that there is, or waits for some',
     complexity: 'O(N+M) where N is the number of keys and M the number of elements returned',
     validate: (args) => multiPopError(args, parseMultiPop),
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('l', eventByEnd(2, 'LEFT', 'lpop', 'rpop')),
     handler: (context) =>
@@ -117,6 +121,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     since: '2.2.0',
     summary: 'Moves the last element of a list to the head of another, or waits for one',
     validate: (args) => timeoutError(args, 3),
+    grows: movingTail,
     propagates: asRpoplpush,
     events: rpoplpushEvents,
     handler: (context) => handleMove(context, false, true),
@@ -132,6 +137,7 @@ export const blockingListCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     summary: 'Moves an element from an end of a list to an end of another, or waits for one',
     validate: moveError,
+    grows: movingByEnd,
     propagates: asLmove,
     events: lmoveEvents,
     handler: handleBlmove,

@@ -274,7 +274,9 @@ export class ListBlocks implements ValueKind {
 
   copy(sourceWords: Uint32Array, source: number, words: Uint32Array, root: number): void {
     for (let block = sourceWords[source + FIRST]!; block !== 0; block = this.behind(block)) {
-      const next = this.#copyBlock(block, this.#memory.usableBytes(block));
+      // A block's spare room depends on the node's history, and is not copied.
+      this.open(block, this.#list);
+      const next = this.#copyBlock(block, HEAD_BYTES + this.#list.totalBytes);
       this.#tie(words, root, words[root + LAST]!, next);
       this.#tie(words, root, next, 0);
       words[root + BLOCKS]!++;

@@ -15,6 +15,7 @@ import { Errors, wrongArity } from '../errors.ts';
 import { countedKeysAreAbsent, firstKeyIsAbsent } from '../no-change.ts';
 import { keepMove } from '../pops/keeping.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { movingByEnd, movingTail, pushing } from './growth.ts';
 import { asLmove, asRpoplpush } from './propagation.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, endAt, isList, listsOf, popElements, pushAt } from './values.ts';
@@ -164,6 +165,7 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the head of a list, one after another',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsError,
+    grows: pushing,
     propagates: asSent,
     events: eventThenDel('l', 'lpush'),
     handler: (context) => handlePush(context, true, false),
@@ -177,6 +179,7 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the tail of a list',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsError,
+    grows: pushing,
     propagates: asSent,
     events: eventThenDel('l', 'rpush'),
     handler: (context) => handlePush(context, false, false),
@@ -190,6 +193,7 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the head of a list, if there is one',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsError,
+    grows: pushing,
     propagates: asSent,
     events: eventThenDel('l', 'lpush'),
     changesNothing: firstKeyIsAbsent,
@@ -204,6 +208,7 @@ export const listCommands: readonly CommandSpec[] = [
     summary: 'Puts elements at the tail of a list, if there is one',
     complexity: 'O(N) where N is the number of elements given',
     validate: elementsError,
+    grows: pushing,
     propagates: asSent,
     events: eventThenDel('l', 'rpush'),
     changesNothing: firstKeyIsAbsent,
@@ -218,6 +223,7 @@ export const listCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Takes the first elements of a list and returns them',
     complexity: 'O(N) where N is the number of elements returned',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('l', 'lpop'),
     changesNothing: firstKeyIsAbsent,
@@ -232,6 +238,7 @@ export const listCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Takes the last elements of a list and returns them',
     complexity: 'O(N) where N is the number of elements returned',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('l', 'rpop'),
     changesNothing: firstKeyIsAbsent,
@@ -252,6 +259,7 @@ export const listCommands: readonly CommandSpec[] = [
       const parsed = parseMultiPop(args, 1);
       return typeof parsed === 'string' ? parsed : undefined;
     },
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('l', eventByEnd(1, 'LEFT', 'lpop', 'rpop')),
     changesNothing: countedKeysAreAbsent,
@@ -267,6 +275,7 @@ export const listCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '1.2.0',
     summary: 'Moves the last element of a list to the head of another and returns it',
+    grows: movingTail,
     propagates: asRpoplpush,
     events: rpoplpushEvents,
     changesNothing: firstKeyIsAbsent,
@@ -282,6 +291,7 @@ export const listCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     since: '6.2.0',
     summary: 'Moves an element from an end of a list to an end of another and returns it',
+    grows: movingByEnd,
     propagates: asLmove,
     events: lmoveEvents,
     changesNothing: firstKeyIsAbsent,

@@ -9,6 +9,7 @@ import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { inserting, replacing } from './growth.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, isList, listsOf, replyElement } from './values.ts';
 
@@ -280,6 +281,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Leaves a range of a list, and takes the other elements out',
     complexity: 'O(N) where N is the number of elements taken out',
     validate: rangeError,
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('l', 'ltrim'),
     changesNothing: firstKeyIsAbsent,
@@ -293,6 +295,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Sets the element at an index of a list',
     complexity: ofPosition,
     validate: (args) => elementError(args, 3),
+    grows: replacing,
     propagates: asSent,
     events: eventThenDel('l', 'lset'),
     handler: handleLset,
@@ -306,6 +309,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Puts an element before or after another one',
     complexity: 'O(N) where N is the number of elements before that one',
     validate: insertError,
+    grows: inserting,
     propagates: asSent,
     events: eventThenDel('l', 'linsert'),
     handler: handleLinsert,
@@ -317,6 +321,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'delete'],
     summary: 'Takes elements out of a list that match',
     complexity: 'O(N) where N is the length of the list',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('l', 'lrem'),
     changesNothing: firstKeyIsAbsent,

@@ -10,6 +10,7 @@ import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { type ByteSpan, Encoding, encodingName, type Handle, ValueType } from '../../store/keyspace/types.ts';
 import { ROOT_COUNT } from '../../store/keyspace/value-kinds.ts';
 import type { RdbForm, TypeValues, ValueDigest, ValueOutput } from '../../store/keyspace/value-type.ts';
+import { BLOCK_BYTES_MAX } from '../../store/memory/allocator.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, LISTPACK_ENTRY_EXTRA_BYTES_MAX } from '../../store/memory/listpack.ts';
 import { copyOf } from '../parts/part.ts';
 import { FIRST, HEAD_BYTES, LAST, ListBlocks, STEPS_MASK } from './blocks.ts';
@@ -37,11 +38,13 @@ const BLOCK_STEPS = 2;
 
 const NO_KEY = new Uint8Array(0);
 
+/** Returns the size up to which list-max-listpack-size lets a block take further elements. */
+export const blockBytesMax = (fill: number): number =>
+  fill < 0 ? BLOCK_BYTES[Math.min(-fill, BLOCK_BYTES.length) - 1]! : COUNTED_BLOCK_BYTES;
+
 /** Returns whether list-max-listpack-size allows a listpack of this size. */
-function isWithinFill(fill: number, bytes: number, count: number): boolean {
-  if (fill < 0) return bytes <= BLOCK_BYTES[Math.min(-fill, BLOCK_BYTES.length) - 1]!;
-  return bytes <= COUNTED_BLOCK_BYTES && count <= Math.max(1, fill);
-}
+const isWithinFill = (fill: number, bytes: number, count: number): boolean =>
+  bytes <= blockBytesMax(fill) && (fill < 0 || count <= Math.max(1, fill));
 
 /** Chain of blocks cut out of a list. */
 interface Cut {
@@ -107,6 +110,29 @@ export class Lists implements TypeValues {
 
   #count(steps: number): void {
     this.#steps = (this.#steps + steps) & STEPS_MASK;
+  }
+
+  /** Returns the length of the first or the last element. Moves the cursor, and counts no steps. */
+  endLength(h: Handle, atHead: boolean): number {
+    this.seek(h, atHead ? 0 : -1);
+    const { start, end } = this.element();
+    return end - start;
+  }
+
+  /** Returns the size of the block with the element at `index`, or 0. Moves the cursor, and counts no steps. */
+  blockBytesAt(h: Handle, index: number): number {
+    const steps = this.#steps;
+    const isThere = this.seek(h, index);
+    this.#steps = steps;
+    return isThere ? HEAD_BYTES + this.#list.totalBytes : 0;
+  }
+
+  /** Returns the size of the first block that has this element, or 0. Moves the cursor, and counts no steps. */
+  blockBytesWith(h: Handle, bytes: Uint8Array, start: number, end: number): number {
+    const list = this.#list;
+    for (this.seek(h, 0); this.valid; this.#open(this.#form.behind(this.#block)))
+      if (list.find(list.first(), bytes, start, end, 0) !== 0) return HEAD_BYTES + list.totalBytes;
+    return 0;
   }
 
   // Cursor.
@@ -287,9 +313,16 @@ export class Lists implements TypeValues {
   replace(element: Uint8Array, start: number, end: number): void {
     const list = this.#list;
     const at = this.#at;
+    const moreBytes = list.entryBytes(element, start, end) - list.entryBytesAt(at);
+    if (HEAD_BYTES + list.totalBytes + moreBytes > BLOCK_BYTES_MAX) {
+      // No block of memory is that large, so the element gets one of its own.
+      this.insert(true, element, start, end);
+      this.previous();
+      return this.remove();
+    }
     this.#digest(list.next(at), -1);
     this.#digest(at, -1);
-    const next = this.#reserve(at, list.entryBytes(element, start, end) - list.entryBytesAt(at));
+    const next = this.#reserve(at, moreBytes);
     list.replace(next, element, start, end);
     this.#digest(next, 1);
     this.#digest(list.next(next), 1);

@@ -7,6 +7,7 @@ export const listType: ValueTypeDefinition<Lists> = {
   type: ValueType.list,
   name: 'list',
   rdbTypes: Object.values(RdbList),
+  footprint: { stringBytes: 48, numberBytes: 0, bytesPerByte: 1 },
   open: (internals) => new Lists(internals),
   reader: (lists, { isExact, settings }) => new ListReader(lists, isExact, settings['list-max-listpack-size']),
 };

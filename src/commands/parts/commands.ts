@@ -12,7 +12,12 @@ import { type ActsAs, always } from '../declaration.ts';
 import { noEvents, restoreEvents } from '../effects/events.ts';
 import { changesNoKey, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { carriedBytes } from '../growth/sizes.ts';
+import { indexedBytes } from '../growth/values.ts';
+import { settingDeadlines } from '../hash/growth.ts';
 import { family, type CommandSpec } from '../spec.ts';
+import { claimingIds } from '../stream/growth.ts';
 import { STREAM_VERBS } from '../stream/parts.ts';
 import { stringsOf } from '../string/values.ts';
 import { addPart } from './add.ts';
@@ -38,6 +43,11 @@ const VERB = 5;
 const DEADLINE = 5;
 
 const idOf = (args: Args): ByteSpan => ({ bytes: args.bytes, start: args.start(ID), end: args.end(ID) });
+
+const hasVerb =
+  (verbs: readonly string[]) =>
+  (args: Args): boolean =>
+    verbs.some((verb) => args.is(VERB, verb));
 
 function partsSoFar({ args, keyspace }: CommandContext): number {
   const h = keyspace.hidden.partCounts.find(args.bytes, args.start(ID), args.end(ID));
@@ -81,6 +91,20 @@ function part(context: CommandContext): string | undefined {
   });
 }
 
+/** Bounds a part by the command of its verb. The other verbs add deadlines, or records to the trees of a stream. */
+function partGrowth(gauge: Gauge): number {
+  const { args, keyspace } = gauge;
+  const command = asCommand(args);
+  const { parts } = keyspace.hidden;
+  if (args.is(VERB, 'DEADLINES')) return gauge.measureAs(settingDeadlines, command, parts);
+  if (hasVerb(STREAM_VERBS)(args)) return claimingIds(gauge);
+  // A part of a feature's type has many elements, where its command has one.
+  const type = keyspace.types.find(({ partCommand }) => partCommand !== undefined && args.is(VERB, partCommand));
+  const moreBytes = type === undefined ? 0 : (type.footprint.bytesPerByte - 1) * carriedBytes(args);
+  const isWrite = type !== undefined || hasVerb(['APPEND', 'HSET', 'RPUSH', 'SADD', 'ZADD'])(args);
+  return isWrite ? moreBytes + Math.max(0, gauge.measureInner(command, parts) - carriedBytes(command)) : 0;
+}
+
 function install(context: CommandContext): string | undefined {
   const { args, db, keyspace } = context;
   const { hidden } = keyspace;
@@ -101,11 +125,6 @@ function install(context: CommandContext): string | undefined {
   context.dirty++;
   return undefined;
 }
-
-const hasVerb =
-  (verbs: readonly string[]) =>
-  (args: Args): boolean =>
-    verbs.some((verb) => args.is(VERB, verb));
 
 const partCommandsOf = (types: readonly ValueTypeDefinition[]): ActsAs =>
   Object.fromEntries(
@@ -140,6 +159,7 @@ export const partSubcommands = (types: readonly ValueTypeDefinition[]): readonly
     },
     summary: 'Adds a part to a large value that stays hidden',
     complexity: 'O(N) where N is the size of the part',
+    grows: partGrowth,
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => replyOutcome(context.reply, ownerError(context) ?? part(context)),
@@ -150,6 +170,7 @@ export const partSubcommands = (types: readonly ValueTypeDefinition[]): readonly
     flags: ['write', 'noscript'],
     actsAs: { del: always },
     summary: 'Makes a key of a value whose parts have arrived',
+    grows: (gauge) => indexedBytes(gauge, KEY, gauge.find(ID, gauge.keyspace.hidden.parts)),
     propagates: wholeKeys,
     events: restoreEvents,
     handler: (context) => replyOutcome(context.reply, ownerError(context) ?? install(context)),

@@ -30,6 +30,7 @@ export const pauseSubcommand = command('pause', {
   essential: true,
   summary: 'Begins or ends a pause of clients on all members',
   validate: () => NOT_FOR_CLIENTS,
+  grows: 'never',
   propagates: changesNoKey,
   events: noEvents,
   handler: apply,

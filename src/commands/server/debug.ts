@@ -63,6 +63,7 @@ const record = command('debug', {
       ? ['DEBUG', 'RECORD', kind, node!, tag!]
       : `ERR DEBUG RECORD takes one of ${RECORD_FAULTS.join(', ').toUpperCase()}, and the name of a node`;
   },
+  grows: 'never',
   propagates: changesNoKey,
   events: noEvents,
   handler: ({ args, db, reply, debugFault }) => {

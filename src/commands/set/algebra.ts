@@ -7,6 +7,9 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { resultOf } from '../growth/algebra.ts';
+import type { Bound } from '../growth/gauge.ts';
+import { SET_MEMBER_BYTES } from '../growth/sizes.ts';
 import { ALL_KEYS, family, NO_KEYS, type CommandSpec } from '../spec.ts';
 import type { SetDraft } from './set-draft.ts';
 import { isSet, replyMember, setsOf } from './values.ts';
@@ -137,6 +140,11 @@ function handleStore(context: CommandContext, operation: Operation): void {
   reply.integer(count);
 }
 
+const storing =
+  (operation: Operation): Bound =>
+  (gauge) =>
+    resultOf(gauge, operation, 2, gauge.args.count).storedBytes(gauge, SET_MEMBER_BYTES);
+
 function handleSintercard(context: CommandContext): void {
   const { args, reply } = context;
   const keys = integerClamped(args, 1);
@@ -196,6 +204,7 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     summary: 'Stores the members of any of several sets at a key',
     complexity: ofAll,
+    grows: storing('union'),
     propagates: wholeKeys,
     events: storeEvents('s', 'sunionstore'),
     handler: (context) => handleStore(context, 'union'),
@@ -208,6 +217,7 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update', '/', 'RO', 'access'],
     summary: 'Stores the members that several sets have in common at a key',
     complexity: ofSmallest,
+    grows: storing('inter'),
     propagates: wholeKeys,
     events: storeEvents('s', 'sinterstore'),
     handler: (context) => handleStore(context, 'inter'),
@@ -219,6 +229,7 @@ export const setAlgebraCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update', '/', 'RO', 'access'],
     summary: 'Stores the members of the first set that no other has at a key',
     complexity: ofAll,
+    grows: storing('diff'),
     propagates: wholeKeys,
     events: storeEvents('s', 'sdiffstore'),
     handler: (context) => handleStore(context, 'diff'),

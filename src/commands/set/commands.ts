@@ -2,9 +2,13 @@
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
 import { FIELD_AND_VALUE_BYTES_MAX } from '../../store/keyspace/field-table.ts';
+import { Encoding, ValueType } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, setMoveEvents } from '../effects/events.ts';
 import { asSent, jointly } from '../effects/propagation.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { allocated } from '../growth/sizes.ts';
+import { addingBytes } from '../growth/values.ts';
 import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import type { Sets } from './sets.ts';
@@ -16,6 +20,28 @@ const memberTooLong = `ERR a member of a set exceeds ${FIELD_AND_VALUE_BYTES_MAX
 function membersError(args: Args): string | undefined {
   for (let i = 2; i < args.count; i++) if (args.length(i) > FIELD_AND_VALUE_BYTES_MAX) return memberTooLong;
   return undefined;
+}
+
+/** Bounds adding members to the set at argument `i`. An intset that gets a text may become a table. */
+function addingMembers(gauge: Gauge, i: number, added: number): number {
+  const { args, keyspace, settings } = gauge;
+  const key = gauge.findOf(ValueType.set, i);
+  const entriesMax = settings['set-max-intset-entries'];
+  if (key !== 0 && keyspace.encoding(key) !== Encoding.intset)
+    return addingBytes(
+      gauge,
+      ValueType.set,
+      key,
+      added,
+      settings['set-max-listpack-entries'],
+      settings['set-max-listpack-value'],
+    );
+  let areIntegers = true;
+  for (let at = args.count - added; areIntegers && at < args.count; at++) areIntegers = !Number.isNaN(args.integer(at));
+  // All numbers of an intset may become four times as wide.
+  const wideningBytes = key === 0 ? 0 : allocated(3 * keyspace.packedLength(key)!);
+  gauge.borrow(wideningBytes);
+  return wideningBytes + addingBytes(gauge, ValueType.set, key, added, areIntegers ? entriesMax : 0, Infinity);
 }
 
 function createForSadd({ args, db, hasRedis8Forms, settings }: CommandContext, sets: Sets): Handle {
@@ -141,6 +167,7 @@ export const setCommands: readonly CommandSpec[] = [
     summary: 'Adds members to a set',
     complexity: 'O(N) where N is the number of members given',
     validate: membersError,
+    grows: (gauge) => addingMembers(gauge, 1, gauge.args.count - 2),
     propagates: asSent,
     events: eventThenDel('s', 'sadd'),
     handler: handleSadd,
@@ -152,6 +179,7 @@ export const setCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'delete'],
     summary: 'Takes members out of a set',
     complexity: 'O(N) where N is the number of members given',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('s', 'srem'),
     changesNothing: firstKeyIsAbsent,
@@ -164,6 +192,7 @@ export const setCommands: readonly CommandSpec[] = [
     keys: { first: 1, last: 2, step: 1 },
     keyFlags: ['RW', 'access', 'delete', '/', 'RW', 'insert'],
     summary: 'Moves a member from one set to another',
+    grows: (gauge) => addingMembers(gauge, 2, 1),
     propagates: asSetMove,
     events: setMoveEvents,
     changesNothing: firstKeyIsAbsent,

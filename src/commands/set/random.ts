@@ -154,6 +154,7 @@ export const randomSetCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     summary: 'Takes random members out of a set and returns them',
     complexity: 'O(N) where N is the number of members taken',
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('s', 'spop'),
     changesNothing: firstKeyIsAbsent,

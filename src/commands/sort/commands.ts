@@ -2,6 +2,7 @@
 import { exactStrtod, isBlank, textEnd } from '../../base/strtod.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { type ByteSpan, ValueType } from '../../store/keyspace/types.ts';
 import { mayReadAll } from '../acl/denials.ts';
 import { integerClamped } from '../arguments.ts';
@@ -10,13 +11,15 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { listBytes } from '../list/growth.ts';
 import { ELEMENT_BYTES_MAX } from '../list/reader.ts';
 import { blockFill, elementTooLong, listsOf } from '../list/values.ts';
 import { setsOf } from '../set/values.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { zsetsOf } from '../zset/values.ts';
 import { sortedOrder } from './order.ts';
-import { Pattern, Patterns } from './pattern.ts';
+import { type KeyReader, Pattern, Patterns } from './pattern.ts';
 import { Texts } from './texts.ts';
 
 const notNumbers = "ERR One or more scores can't be converted into double";
@@ -84,15 +87,16 @@ function rangeOf({ offset, count }: Query, size: number): { from: number; to: nu
   return { from, to: count < 0 ? size : Math.min(from + count, size) };
 }
 
-/** Copies elements [from, to) in the value's own order, or backwards for lists and sorted sets. */
-function gather(context: CommandContext, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
-  const { keyspace } = context;
-  const texts = new Texts();
-  if (from === to) return texts;
-  const add = ({ bytes, start, end }: ByteSpan): void => {
-    context.visit(Steps.lookup + (end - start) * Steps.copiedByte);
-    texts.add(bytes, start, end);
-  };
+/** Visits elements [from, to) in the value's own order, or backwards for lists and sorted sets. */
+function walk(
+  keyspace: Keyspace,
+  key: Handle,
+  from: number,
+  to: number,
+  isBackwards: boolean,
+  add: (element: ByteSpan) => void,
+): void {
+  if (from === to) return;
   const type = keyspace.type(key);
   if (type === ValueType.list) {
     const lists = listsOf(keyspace);
@@ -116,10 +120,19 @@ function gather(context: CommandContext, key: Handle, from: number, to: number, 
       add({ bytes: view.memberBytes, start: view.memberStart, end: view.memberEnd });
     }
   }
+}
+
+/** Copies the elements that `walk` visits. */
+function gather(context: CommandContext, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
+  const texts = new Texts();
+  walk(context.keyspace, key, from, to, isBackwards, ({ bytes, start, end }) => {
+    context.visit(Steps.lookup + (end - start) * Steps.copiedByte);
+    texts.add(bytes, start, end);
+  });
   return texts;
 }
 
-function sizeOf({ keyspace }: CommandContext, key: Handle): number {
+function sizeOf({ keyspace }: Pick<CommandContext, 'keyspace'>, key: Handle): number {
   if (key === 0) return 0;
   return keyspace.values(keyspace.type(key)).count(key);
 }
@@ -268,6 +281,51 @@ function store(
   reply.integer(result.count);
 }
 
+/** Most values of GET patterns that a bound looks up. A result with more counts as too large for any node. */
+const GAUGED_VALUES_MAX = 2 ** 27;
+/** Working memory: Texts takes up to three times its bytes while it doubles, and an order has two arrays. */
+const TEXTS_FACTOR = 3;
+const SORTED_ELEMENT_BYTES = 64;
+
+/** Returns a reader that counts no hit and touches no key. An expired field counts with its value. */
+const readerOf = (gauge: Gauge): KeyReader => ({
+  keyspace: gauge.keyspace,
+  isInScript: false,
+  lookupReadOf: (bytes, start, end) => gauge.findNamed(bytes, start, end),
+  hasRunOut: () => false,
+  visit: () => undefined,
+});
+
+/** Bounds SORT with STORE without sorting: LIMIT may pick the elements with the longest values. */
+function storeGrowth(gauge: Gauge): number {
+  const { args, keyspace, settings } = gauge;
+  const [query, key] = [parse(args, true), gauge.find(1)];
+  if (typeof query === 'string' || query.storeAt === 0 || key === 0 || !SORTED.has(keyspace.type(key))) return 0;
+  const { by, gets, isAlpha, isDescending } = query;
+  const size = sizeOf(gauge, key);
+  const { from, to } = rangeOf(query, size);
+  const isWhole = query.isSorted || keyspace.type(key) === ValueType.set;
+  const walked = isWhole ? size : to - from;
+  if ((to - from) * gets.count > GAUGED_VALUES_MAX) return Number.MAX_SAFE_INTEGER / 2;
+  const reader = readerOf(gauge);
+  const lengthFor = (pattern: Pattern, element: ByteSpan): number => {
+    const value = pattern.valueFor(reader, element);
+    return value === undefined ? 0 : value.end - value.start;
+  };
+  let [copiedBytes, allBytes, longestRowBytes] = [0, 0, 0];
+  walk(keyspace, key, isWhole ? 0 : from, isWhole ? size : to, !isWhole && isDescending, (element) => {
+    const length = element.end - element.start;
+    let rowBytes = gets.count === 0 ? length : 0;
+    for (let i = 0; i < gets.count && from < to; i++) rowBytes += lengthFor(gets.at(i), element);
+    copiedBytes += length + (isAlpha && by !== undefined ? lengthFor(by, element) : 0);
+    allBytes += rowBytes;
+    longestRowBytes = Math.max(longestRowBytes, rowBytes);
+  });
+  const [count, textBytes] = [(to - from) * Math.max(1, gets.count), Math.min(allBytes, (to - from) * longestRowBytes)];
+  gauge.borrow(TEXTS_FACTOR * (copiedBytes + textBytes) + (walked + count) * SORTED_ELEMENT_BYTES);
+  return listBytes(count, textBytes, settings['list-max-listpack-size']);
+}
+
 const command = family({
   group: 'generic',
   categories: ['set', 'sortedset', 'list', 'dangerous'],
@@ -295,6 +353,7 @@ export const sortCommands: readonly CommandSpec[] = [
       const query = parse(args, true);
       return typeof query === 'string' ? query : undefined;
     },
+    grows: storeGrowth,
     propagates: wholeKeys,
     events: storeEvents('l', 'sortstore'),
     handler: (context) => handle(context, true),

@@ -12,6 +12,9 @@ const FIELD = '->';
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
+/** Part of CommandContext by which a pattern finds its values. */
+export type KeyReader = Pick<CommandContext, 'keyspace' | 'isInScript' | 'lookupReadOf' | 'hasRunOut' | 'visit'>;
+
 export class Pattern {
   /** True for `GET #`. */
   readonly isElement: boolean;
@@ -44,7 +47,7 @@ export class Pattern {
   }
 
   /** Returns undefined if the key is missing or has another type. Valid until the next call. */
-  valueFor(context: CommandContext, element: ByteSpan): ByteSpan | undefined {
+  valueFor(context: KeyReader, element: ByteSpan): ByteSpan | undefined {
     if (this.isElement) return element;
     if (!this.hasPlace) return undefined;
     const { keyspace } = context;

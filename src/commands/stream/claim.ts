@@ -10,6 +10,7 @@ import { byHandler } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { groupToWrite, type OpenGroup, propagatePending, propagatePosition } from './groups.ts';
+import { claimingIdle, claimingIds } from './growth.ts';
 import { compareIds, copyId, ID_MIN, type Id, newId } from './ids.ts';
 import { GROUP_LAST_ID, GROUP_PENDING, limitDeliveries } from './layout.ts';
 import { isTime } from './reader.ts';
@@ -275,6 +276,7 @@ export const claimCommands: readonly CommandSpec[] = [
     since: '5.0.0',
     summary: 'Makes pending entries those of another consumer',
     complexity: 'O(log(N)) an id, with N entries pending',
+    grows: claimingIds,
     propagates: byHandler,
     events: noEvents,
     handler: handleClaim,
@@ -290,6 +292,7 @@ export const claimCommands: readonly CommandSpec[] = [
       const claim = parseAutoClaim(args);
       return typeof claim === 'string' ? claim : undefined;
     },
+    grows: claimingIdle,
     propagates: byHandler,
     events: noEvents,
     handler: handleAutoClaim,

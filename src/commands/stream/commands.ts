@@ -12,6 +12,7 @@ import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { streamDeleteCommands } from './delete.ts';
 import { streamGroupCommands } from './group-commands.ts';
 import { capEntriesRead } from './groups.ts';
+import { addingEntry } from './growth.ts';
 import { idempotenceCommands, identityOf, refusesDuplicate, remember } from './idempotence.ts';
 import {
   compareIds,
@@ -282,6 +283,7 @@ export const streamCommands: readonly CommandSpec[] = [
     complexity: 'O(1), and O(N) to trim N entries',
     // The gate can't tell an import from a client, so it refuses only what both get an error for.
     validate: (args) => errorOf(parseAdd(args, OF_IMPORT)) && errorOf(parseAdd(args, OF_CLIENT)),
+    grows: addingEntry,
     propagates: byHandler,
     events: eventThenDel('t', 'xadd'),
     handler: handleAdd,
@@ -293,6 +295,7 @@ export const streamCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'delete'],
     summary: 'Deletes entries by their ids',
     complexity: 'O(log(N)) an entry, with N blocks in the stream',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('t', 'xdel'),
     handler: handleDelete,
@@ -305,6 +308,7 @@ export const streamCommands: readonly CommandSpec[] = [
     summary: 'Deletes the oldest entries of a stream',
     complexity: 'O(N) where N is the number of entries deleted, which go by whole blocks',
     validate: (args) => errorOf(parseTrimOptions(args, false, OF_CLIENT)),
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('t', 'xtrim'),
     handler: handleTrim,
@@ -316,6 +320,7 @@ export const streamCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     summary: 'Sets the last id of a stream',
     validate: (args) => errorOf(parseSetId(args)),
+    grows: 'carried',
     propagates: byHandler,
     events: eventThenDel('t', 'xsetid'),
     handler: handleSetId,

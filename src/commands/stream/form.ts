@@ -347,7 +347,7 @@ export class StreamForm implements ValueKind {
     copyWords(sourceWords, source + LENGTH, words, root + LENGTH, BLOCKS - LENGTH);
     const cursor = new BTreeCursor();
     for (from.blocks.seekRank(sourceWords, source + BLOCKS, 0, cursor); cursor.valid; cursor.next()) {
-      const block = this.#copyBlock(from, cursor.handle, from.memory.usableBytes(cursor.handle));
+      const block = this.#copyBlock(from, cursor.handle, 0);
       this.blocks.insert(
         words,
         root + BLOCKS,

@@ -12,6 +12,7 @@ import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { claimCommands } from './claim.ts';
 import { findGroup, noKeyOrGroup, noSuchGroup, type OpenGroup, propagateConsumer } from './groups.ts';
+import { addingRecord } from './growth.ts';
 import { compareIds, copyId, type Id, newId, parseId } from './ids.ts';
 import {
   ADDED,
@@ -336,6 +337,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'insert'],
         summary: 'Makes a group',
+        grows: addingRecord,
         propagates: asSent,
         events: eventThenDel('t', 'xgroup-create'),
         handler: handleCreate,
@@ -348,6 +350,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keyFlags: ['RW', 'insert'],
         since: '6.2.0',
         summary: 'Makes a consumer of a group',
+        grows: addingRecord,
         propagates: byHandler,
         events: noEvents,
         handler: handleCreateConsumer,
@@ -360,6 +363,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keyFlags: ['RW', 'delete'],
         summary: 'Deletes a consumer of a group',
         complexity: 'O(N*log(M)) with N entries pending for the consumer and M for the group',
+        grows: 'never',
         propagates: asSent,
         events: eventThenDel('t', 'xgroup-delconsumer'),
         handler: handleDeleteConsumer,
@@ -372,6 +376,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keyFlags: ['RW', 'delete'],
         summary: 'Deletes a group',
         complexity: 'O(N) with N consumers in it',
+        grows: 'never',
         propagates: asSent,
         events: eventThenDel('t', 'xgroup-destroy'),
         handler: handleDestroy,
@@ -390,6 +395,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
         keys: { first: 2, last: 2, step: 1 },
         keyFlags: ['RW', 'update'],
         summary: 'Sets where a group goes on',
+        grows: 'never',
         propagates: asSent,
         events: eventThenDel('t', 'xgroup-setid'),
         handler: handleSetId,
@@ -404,6 +410,7 @@ export const streamGroupCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     summary: 'Says that entries are dealt with: they are pending no more',
     complexity: 'O(log(N)) an id, with N entries pending',
+    grows: 'never',
     propagates: asSent,
     events: noEvents,
     handler: handleAck,

@@ -128,7 +128,11 @@ export class OpenGroup {
   }
 }
 
-export function findGroup({ args, keyspace }: CommandContext, key: Handle, i: number): OpenGroup | undefined {
+export function findGroup(
+  { args, keyspace }: Pick<CommandContext, 'args' | 'keyspace'>,
+  key: Handle,
+  i: number,
+): OpenGroup | undefined {
   const streams = streamsOf(keyspace);
   const group = streams.form.groups.findGroup(
     streams.words(key),

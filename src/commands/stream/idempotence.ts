@@ -13,6 +13,7 @@ import { noEvents } from '../effects/events.ts';
 import { byHandler, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { addingReceipt } from './growth.ts';
 import { compareIds, type Id } from './ids.ts';
 import { addOne, IDMP_ADDED, IDMP_DUPLICATES, RECEIPT_ID, STREAM_ENTRY_BYTES_MAX } from './layout.ts';
 import { badId, endUnchanged, idAt, idText, replyId, streamsOf, streamToWrite, tooLarge } from './values.ts';
@@ -239,6 +240,7 @@ export const idempotenceCommands: readonly CommandSpec[] = [
     since: '8.6.0',
     summary: 'Sets for how long a stream remembers idempotent adds, and how many',
     complexity: 'O(1), and O(N) to forget N adds if a limit changes',
+    grows: 'never',
     propagates: byHandler,
     events: noEvents,
     handler: handleLimits,
@@ -250,6 +252,7 @@ export const idempotenceCommands: readonly CommandSpec[] = [
     since: '8.6.2',
     summary: 'Remembers an existing entry as an idempotent add',
     complexity: 'O(log(N)) with N adds remembered',
+    grows: addingReceipt,
     propagates: byHandler,
     events: noEvents,
     handler: handleRecord,

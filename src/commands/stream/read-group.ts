@@ -19,6 +19,7 @@ import {
   propagatePending,
   propagatePosition,
 } from './groups.ts';
+import { readingGroup } from './growth.ts';
 import { claimableFromMs, idleEntries } from './idle.ts';
 import { compareIds, copyId, ID_MAX, type Id, increment, newId } from './ids.ts';
 import { countRead } from './lag.ts';
@@ -288,6 +289,7 @@ export const streamReadGroupCommands: readonly CommandSpec[] = [
     complexity: 'O(log(N)+M) a stream, with N blocks in it and M entries returned',
     waitsWhen: (args) => readWaits(args, true),
     validate: error,
+    grows: readingGroup,
     propagates: byHandler,
     events: noEvents,
     handler: handleReadGroup,

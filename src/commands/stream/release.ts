@@ -8,6 +8,7 @@ import { byHandler, argList } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { groupToWrite, type OpenGroup } from './groups.ts';
+import { claimingIds } from './growth.ts';
 import type { Id } from './ids.ts';
 import { DELIVERIES_MAX } from './layout.ts';
 import { badId, idsAt, idText } from './values.ts';
@@ -102,6 +103,7 @@ export const releaseCommands: readonly CommandSpec[] = [
     since: '8.8.0',
     summary: 'Gives pending entries back to their group, for any consumer to claim',
     complexity: 'O(log(N)) an id, with N entries pending',
+    grows: claimingIds,
     propagates: byHandler,
     events: noEvents,
     handler: handleRelease,

@@ -217,7 +217,7 @@ export class Streams implements TypeValues {
       if (isFull(list, bytes, fields, limits)) {
         // The next block will probably grow as large as this one, and need not be copied on the way.
         if (mayShareBlock(bytes, limits) && form.blocks.size(words, root + BLOCKS) >= ROOM_AHEAD_BLOCKS_MIN)
-          room += Math.min(list.totalBytes, ROOM_AHEAD_BYTES_MAX);
+          room += this.#internals.spareRoom.take(Math.min(list.totalBytes, ROOM_AHEAD_BYTES_MAX));
         form.trim(words, root, block);
         block = 0;
       }

@@ -5,8 +5,10 @@ import type { CommandContext } from '../context.ts';
 import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { lengthened, offsetError } from './bits.ts';
+import { lengthening } from './growth.ts';
 import { isString, stringsOf } from './values.ts';
 
 const typeError = 'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.';
@@ -51,7 +53,7 @@ class Operations {
   readonly #bytesMax: number;
   #at = 2;
 
-  constructor({ args, settings }: CommandContext) {
+  constructor({ args, settings }: Pick<CommandContext, 'args' | 'settings'>) {
     this.#args = args;
     this.#bytesMax = settings['proto-max-bulk-len'];
   }
@@ -102,7 +104,7 @@ class Operations {
 
 /** Counts the operations, and the bytes that writes need (0: none writes). Returns errors as text. */
 function survey(
-  context: CommandContext,
+  context: Pick<CommandContext, 'args' | 'settings'>,
   readOnly: boolean,
 ): { readonly count: number; readonly bytes: number } | string {
   const operations = new Operations(context);
@@ -198,6 +200,13 @@ function handle(context: CommandContext, readOnly: boolean): void {
   }
 }
 
+function bitfieldGrowth(gauge: Gauge): number {
+  const asked = survey(gauge, false);
+  if (typeof asked === 'string') return 0;
+  // The last field may end a few bytes behind the limit.
+  return lengthening(gauge, Math.min(asked.bytes, gauge.settings['proto-max-bulk-len']));
+}
+
 const onlyReads = (args: Args): boolean => {
   for (let i = 2; i < args.count; i++) if (args.is(i, 'SET') || args.is(i, 'INCRBY')) return false;
   return true;
@@ -215,6 +224,7 @@ export const bitfieldCommands: readonly CommandSpec[] = [
     keyFlagsFrom: (args) => (onlyReads(args) ? ['RO', 'access'] : ['RW', 'access', 'update']),
     since: '3.2.0',
     summary: 'Reads, sets and increments whole numbers of any width in a string',
+    grows: bitfieldGrowth,
     propagates: asSent,
     events: eventThenDel('$', 'setbit'),
     handler: (context) => handle(context, false),

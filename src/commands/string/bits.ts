@@ -8,8 +8,10 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { allocated } from '../growth/sizes.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { lengthening } from './growth.ts';
+import { lengthAt, lengthening } from './growth.ts';
 import { areReversed, isString, stringsOf } from './values.ts';
 
 export const offsetError = 'ERR bit offset is not an integer or out of range';
@@ -231,6 +233,13 @@ function combine(operands: Operands, operation: Operation): Uint8Array {
   return result;
 }
 
+function bitopGrowth(gauge: Gauge): number {
+  let length = 0;
+  for (let i = 3; i < gauge.args.count; i++) length = Math.max(length, lengthAt(gauge, i));
+  gauge.borrow(gauge.args.is(1, 'ONE') ? 2 * length : length);
+  return allocated(length);
+}
+
 function handleBitop(context: CommandContext): void {
   const { args, db, keyspace, reply } = context;
   const operation = OPERATIONS.find((name) => args.is(1, name));
@@ -315,6 +324,7 @@ export const bitCommands: readonly CommandSpec[] = [
     since: '2.6.0',
     summary: 'Combines strings bit by bit and stores the result',
     complexity: 'O(N) where N is the length of the longest',
+    grows: bitopGrowth,
     propagates: wholeKeys,
     events: storeEvents('$', 'set'),
     handler: handleBitop,

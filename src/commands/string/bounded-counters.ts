@@ -17,6 +17,7 @@ import type { CommandContext } from '../context.ts';
 import { eventOrDel, hasKeyword } from '../effects/events.ts';
 import { Errors } from '../errors.ts';
 import { type CommandSpec, family, ONE_KEY } from '../spec.ts';
+import { writingFloat } from './growth.ts';
 import { asString } from './propagation.ts';
 import { expireAtOnce, isString, stringsOf } from './values.ts';
 
@@ -226,6 +227,7 @@ export const boundedCounterCommands: readonly CommandSpec[] = [
     since: '8.8.0',
     summary: 'Adds to the number at a key within bounds, and sets or removes its deadline',
     validate: validateIncrex,
+    grows: writingFloat,
     propagates: asString,
     events: eventOrDel('$', (args) => (hasKeyword(args, 2, 'BYFLOAT') ? 'incrbyfloat' : 'incrby')),
     handler: handleIncrex,

@@ -9,6 +9,7 @@ import { eventThenDel } from '../effects/events.ts';
 import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { writingFloat } from './growth.ts';
 import { asStringKeepingDeadline } from './propagation.ts';
 import { isString, stringsOf } from './values.ts';
 
@@ -101,6 +102,7 @@ export const counterCommands: readonly CommandSpec[] = [
     usage: 'key',
     arity: 2,
     summary: 'Adds one to the number at a key',
+    grows: 'carried',
     propagates: asSent,
     events: eventThenDel('$', 'incrby'),
     handler: (context) => increment(context, 1),
@@ -110,6 +112,7 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     summary: 'Adds a whole number to the number at a key',
     validate: validateAmount,
+    grows: 'carried',
     propagates: asSent,
     events: eventThenDel('$', 'incrby'),
     handler: handleIncrby,
@@ -118,6 +121,7 @@ export const counterCommands: readonly CommandSpec[] = [
     usage: 'key',
     arity: 2,
     summary: 'Takes one from the number at a key',
+    grows: 'carried',
     propagates: asSent,
     events: eventThenDel('$', 'incrby'),
     handler: (context) => increment(context, -1),
@@ -127,6 +131,7 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     summary: 'Takes a whole number from the number at a key',
     validate: validateDecrement,
+    grows: 'carried',
     propagates: asSent,
     events: eventThenDel('$', 'incrby'),
     handler: handleDecrby,
@@ -136,6 +141,7 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     since: '2.6.0',
     summary: 'Adds a decimal number to the number at a key',
+    grows: writingFloat,
     propagates: asStringKeepingDeadline,
     events: eventThenDel('$', 'incrbyfloat'),
     handler: handleIncrbyfloat,

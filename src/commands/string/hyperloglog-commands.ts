@@ -7,10 +7,22 @@ import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import { eventThenDel, noEvents } from '../effects/events.ts';
 import { asSent, wholeKeys } from '../effects/propagation.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { allocated, roundingBytes } from '../growth/sizes.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
+import { lengthAt } from './growth.ts';
 import { estimate } from './hyperloglog-estimate.ts';
 import { selfTestError } from './hyperloglog-self-test.ts';
-import { corrupted, countRegisters, HyperLogLog, REGISTERS, VALUES } from './hyperloglog.ts';
+import {
+  corrupted,
+  countRegisters,
+  DENSE_BYTES,
+  fitsSparse,
+  HyperLogLog,
+  REGISTERS,
+  SPARSE_BYTES_MAX,
+  VALUES,
+} from './hyperloglog.ts';
 import { isString, stringsOf } from './values.ts';
 
 const work = new HyperLogLog();
@@ -39,6 +51,19 @@ function store({ args, db, keyspace }: CommandContext, i: number, key: Handle): 
     return;
   }
   db.setStringRaw(args.bytes, args.start(i), args.end(i), bytes, 0, length, key === 0 ? -1 : keyspace.expiryMs(key));
+}
+
+/** Bytes of an empty sparse value, and the most that an element adds to one. */
+const EMPTY_BYTES = 18;
+const SPLIT_RUN_BYTES = 5;
+
+function pfaddGrowth(gauge: Gauge): number {
+  const { args, settings } = gauge;
+  const before = lengthAt(gauge, 1);
+  const after = Math.max(before, EMPTY_BYTES) + args.count * SPLIT_RUN_BYTES;
+  let staysSparse = after <= settings['hll-sparse-max-bytes'];
+  for (let i = 2; staysSparse && i < args.count; i++) staysSparse = fitsSparse(args.bytes, args.start(i), args.end(i));
+  return staysSparse || before >= DENSE_BYTES ? roundingBytes(after) : allocated(DENSE_BYTES) - before;
 }
 
 function handlePfadd(context: CommandContext): void {
@@ -166,6 +191,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'insert'],
     summary: 'Adds elements to a HyperLogLog, made if there is none',
     complexity: 'O(1) for each element',
+    grows: pfaddGrowth,
     propagates: asSent,
     events: eventThenDel('$', 'pfadd'),
     handler: handlePfadd,
@@ -188,6 +214,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'access', 'insert', '/', 'RO', 'access'],
     summary: 'Merges HyperLogLogs into one',
     complexity: 'O(N) where N is the number of keys',
+    grows: () => allocated(SPARSE_BYTES_MAX),
     propagates: wholeKeys,
     events: eventThenDel('$', 'pfadd'),
     handler: handlePfmerge,
@@ -199,6 +226,7 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     keys: { first: 2, last: 2, step: 1 },
     keyFlags: ['RW', 'access'],
     summary: 'Shows how a HyperLogLog is kept, or makes it dense',
+    grows: () => allocated(SPARSE_BYTES_MAX),
     propagates: wholeKeys,
     events: noEvents,
     handler: handlePfdebug,

@@ -28,9 +28,9 @@ const STALE_AT = 15;
 const STALE = 0x80;
 const DENSE = 0;
 const SPARSE = 1;
-const DENSE_BYTES = HEADER_BYTES + (REGISTERS * 6) / 8;
+export const DENSE_BYTES = HEADER_BYTES + (REGISTERS * 6) / 8;
 /** Each run has at least one register and at most two bytes. */
-const SPARSE_BYTES_MAX = HEADER_BYTES + REGISTERS * 2;
+export const SPARSE_BYTES_MAX = HEADER_BYTES + REGISTERS * 2;
 const MAGIC = Buffer.from('HYLL');
 
 const VALUE = 0x80;
@@ -45,6 +45,19 @@ export const notOne = 'WRONGTYPE Key is not a valid HyperLogLog string value.';
 export const corrupted = 'INVALIDOBJ Corrupted HLL object detected';
 
 const hash = new Murmur64();
+
+/** Returns the value that an element gives its register, and leaves the element's hash in `hash`. */
+function registerValueOf(bytes: Uint8Array, start: number, end: number): number {
+  hash.hash(bytes, start, end, HASH_SEED);
+  const { low, high } = hash;
+  const rest = (low >>> 14) | (high << 18);
+  const restHigh = (high >>> 14) | (1 << 18);
+  return 1 + (rest !== 0 ? 31 - Math.clz32(rest & -rest) : 63 - Math.clz32(restHigh & -restHigh));
+}
+
+/** Returns whether the sparse form can hold the element's value. */
+export const fitsSparse = (bytes: Uint8Array, start: number, end: number): boolean =>
+  registerValueOf(bytes, start, end) <= VALUE_MAX;
 
 export class HyperLogLog {
   /** Copy of the string, bytes[0, length), with room for the longest sparse one to grow. */
@@ -97,12 +110,8 @@ export class HyperLogLog {
 
   /** Returns whether a register has changed; undefined: the runs are corrupted. */
   add(bytes: Uint8Array, start: number, end: number, sparseBytesMax: number): boolean | undefined {
-    hash.hash(bytes, start, end, HASH_SEED);
-    const { low, high } = hash;
-    const rest = (low >>> 14) | (high << 18);
-    const restHigh = (high >>> 14) | (1 << 18);
-    const zeros = rest !== 0 ? 31 - Math.clz32(rest & -rest) : 63 - Math.clz32(restHigh & -restHigh);
-    return this.raise(low & (REGISTERS - 1), zeros + 1, sparseBytesMax);
+    const value = registerValueOf(bytes, start, end);
+    return this.raise(hash.low & (REGISTERS - 1), value, sparseBytesMax);
   }
 
   /** Raises a lower register to `value`. Returns the same as `add`. */

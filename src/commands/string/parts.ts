@@ -7,7 +7,7 @@ import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import type { Gauge } from '../growth/gauge.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { lengthening } from './growth.ts';
+import { appending, lengthening } from './growth.ts';
 import { areReversed, isString, setTo, stringsOf } from './values.ts';
 
 function handleStrlen(context: CommandContext): void {
@@ -89,6 +89,7 @@ export const stringPartCommands: readonly CommandSpec[] = [
     since: '2.0.0',
     summary: 'Adds bytes at the end of a string',
     complexity: 'O(1) amortised',
+    grows: appending,
     propagates: asSent,
     events: eventThenDel('$', 'append'),
     handler: handleAppend,

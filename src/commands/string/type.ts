@@ -23,6 +23,7 @@ export const stringType: ValueTypeDefinition<Strings> = {
   type: ValueType.string,
   name: 'string',
   rdbTypes: [RdbType.string],
+  footprint: { stringBytes: 0, numberBytes: 0, bytesPerByte: 1 },
   open: (internals) => new Strings(internals),
   reader: () => new StringLoader(),
 };

@@ -9,6 +9,9 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import { resultOf } from '../growth/algebra.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { ZSET_MEMBER_BYTES } from '../growth/sizes.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import type { ZsetDraft } from './draft.ts';
@@ -246,6 +249,17 @@ function handle(context: CommandContext, form: Form): void {
   draft.drop();
 }
 
+/** Working memory for each member of a union that is sorted, and for each source. */
+const SORTED_MEMBER_BYTES = 32;
+
+function storeGrowth(gauge: Gauge, form: Form): number {
+  const keys = parseKeyCount(gauge.args, form);
+  if (typeof keys === 'string') return 0;
+  const members = resultOf(gauge, form.operation, form.countAt + 1, form.countAt + 1 + keys);
+  gauge.borrow((members.count + keys) * SORTED_MEMBER_BYTES);
+  return members.storedBytes(gauge, ZSET_MEMBER_BYTES);
+}
+
 /** Checks only the number of keys: errors of type come before errors of options. */
 const validate = (args: Args, form: Form): string | undefined => {
   const keys = parseKeyCount(args, form);
@@ -289,6 +303,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the union of sorted sets',
     complexity: UNION_COST,
     validate: (args) => validate(args, ZUNIONSTORE),
+    grows: (gauge) => storeGrowth(gauge, ZUNIONSTORE),
     propagates: wholeKeys,
     events: storeEvents('z', 'zunionstore'),
     handler: (context) => handle(context, ZUNIONSTORE),
@@ -315,6 +330,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores the intersection of sorted sets',
     complexity: INTER_COST,
     validate: (args) => validate(args, ZINTERSTORE),
+    grows: (gauge) => storeGrowth(gauge, ZINTERSTORE),
     propagates: wholeKeys,
     events: storeEvents('z', 'zinterstore'),
     handler: (context) => handle(context, ZINTERSTORE),
@@ -352,6 +368,7 @@ export const zsetAlgebraCommands: readonly CommandSpec[] = [
     summary: 'Stores what is in the first sorted set and in none of the others',
     complexity: DIFF_COST,
     validate: (args) => validate(args, ZDIFFSTORE),
+    grows: (gauge) => storeGrowth(gauge, ZDIFFSTORE),
     propagates: wholeKeys,
     events: storeEvents('z', 'zdiffstore'),
     handler: (context) => handle(context, ZDIFFSTORE),

@@ -6,6 +6,9 @@ import { Steps } from '../common/visits.ts';
 import type { CommandContext } from '../context.ts';
 import type { ZsetView } from './view.ts';
 
+/** Part of CommandContext that a search in a sorted set needs. A Gauge has it too. */
+export type Searcher = Pick<CommandContext, 'args' | 'old' | 'visit'>;
+
 export const notFloatRange = 'ERR min or max is not a float';
 export const notLexRange = 'ERR min or max not valid string range item';
 
@@ -82,7 +85,7 @@ export function ranksByScore(view: ZsetView, range: ScoreRange): RankRange {
 }
 
 /** Counts the members before the end of a range at argument `i`, from rank `from` on. */
-function countBelowEnd(context: CommandContext, view: ZsetView, i: number, inclusive: boolean, from: number): number {
+function countBelowEnd(context: Searcher, view: ZsetView, i: number, inclusive: boolean, from: number): number {
   const { args } = context;
   const start = args.start(i) + 1;
   // Redis leaves the result unspecified if scores differ, but every node must have the same, whatever its tree's shape.
@@ -94,7 +97,7 @@ function countBelowEnd(context: CommandContext, view: ZsetView, i: number, inclu
   return view.countBelowMember(args.bytes, start, args.end(i), inclusive, from);
 }
 
-export function ranksByLex(context: CommandContext, view: ZsetView, { minAt, maxAt }: LexRange): RankRange {
+export function ranksByLex(context: Searcher, view: ZsetView, { minAt, maxAt }: LexRange): RankRange {
   const { args } = context;
   if (beginsWith(args, minAt, PLUS) || beginsWith(args, maxAt, MINUS)) return { from: 0, to: 0 };
   const from = beginsWith(args, minAt, MINUS)

@@ -14,6 +14,7 @@ import { beginKeeping, endKeeping } from '../pops/keeping.ts';
 import { family, NO_KEYS, ONE_KEY, type CommandSpec } from '../spec.ts';
 import { longFrom, parseScore } from './arguments.ts';
 import {
+  addingMembers,
   editZset,
   isZset,
   MEMBER_BYTES_MAX,
@@ -297,6 +298,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Adds members to a sorted set, or changes their scores',
     complexity: 'O(log(N)) for each member, where N is the number of members in the set',
     validate: (args) => parseAdd(args, false),
+    grows: (gauge) => addingMembers(gauge, (gauge.args.count - 2) >>> 1),
     propagates: asSent,
     events: eventThenDel('z', (args) => (hasKeyword(args, 2, 'INCR') ? 'zincr' : 'zadd')),
     handler: (context) => add(context, false),
@@ -310,6 +312,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Adds to the score of a member',
     complexity: 'O(log(N)) where N is the number of members in the set',
     validate: (args) => parseAdd(args, true),
+    grows: (gauge) => addingMembers(gauge, 1),
     propagates: asSent,
     events: eventThenDel('z', 'zincr'),
     handler: (context) => add(context, true),
@@ -322,6 +325,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     since: '1.2.0',
     summary: 'Removes members from a sorted set',
     complexity: 'O(M*log(N)) with N members in the set and M to be removed',
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('z', 'zrem'),
     changesNothing: firstKeyIsAbsent,
@@ -385,6 +389,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Removes and returns the members with the lowest scores',
     complexity: 'O(log(N)*M) with N members in the set and M to be popped',
     validate: validatePop,
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('z', 'zpopmin'),
     changesNothing: firstKeyIsAbsent,
@@ -400,6 +405,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     summary: 'Removes and returns the members with the highest scores',
     complexity: 'O(log(N)*M) with N members in the set and M to be popped',
     validate: validatePop,
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('z', 'zpopmax'),
     changesNothing: firstKeyIsAbsent,
@@ -420,6 +426,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
       const parsed = parseMultiPop(args, 1);
       return typeof parsed === 'string' ? parsed : undefined;
     },
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('z', eventByEnd(1, 'MIN', 'zpopmin', 'zpopmax')),
     changesNothing: countedKeysAreAbsent,

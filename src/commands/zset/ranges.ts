@@ -8,6 +8,9 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents, eventThenDel } from '../effects/events.ts';
 import { asSent, byHandler, wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { ZSET_MEMBER_BYTES } from '../growth/sizes.ts';
+import { Members } from '../growth/values.ts';
 import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec, type Handler } from '../spec.ts';
 import {
@@ -21,8 +24,9 @@ import {
   ranksByLex,
   ranksByScore,
   type ScoreRange,
+  type Searcher,
 } from './arguments.ts';
-import { clearPlace, editZset, isZset, readZset, replyMembers, zsetLimits, zsetsOf } from './values.ts';
+import { clearPlace, editZset, gaugedZset, isZset, readZset, replyMembers, zsetLimits, zsetsOf } from './values.ts';
 import type { ZsetView } from './view.ts';
 
 const limitByRank = 'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX';
@@ -90,7 +94,7 @@ function parseQuery(args: Args, form: RangeForm): RangeQuery | string {
 }
 
 /** Returns ranks in the set's own order. */
-function ranksOf(context: CommandContext, view: ZsetView, query: RangeQuery): RankRange {
+function ranksOf(context: Searcher, view: ZsetView, query: RangeQuery): RankRange {
   const { scores, lex, reverse, offset, limit } = query;
   if (scores === undefined && lex === undefined) {
     const ranks = ranksByIndex(view.size, query.start, query.end);
@@ -220,6 +224,20 @@ function rangeHandler(kind: RangeKind | undefined, reverse: boolean | undefined)
 
 const STORE: RangeForm = { key: 2, store: true, kind: undefined, reverse: undefined };
 
+function storeGrowth(gauge: Gauge): number {
+  const query = parseQuery(gauge.args, STORE);
+  if (typeof query === 'string') return 0;
+  const view = gaugedZset(gauge, STORE.key);
+  const { from, to } = ranksOf(gauge, view, query);
+  const members = new Members();
+  if (from < to) view.seek(from);
+  for (let rank = from; rank < to; rank++, view.next()) {
+    view.load();
+    members.add(view.memberEnd - view.memberStart);
+  }
+  return members.storedBytes(gauge, ZSET_MEMBER_BYTES);
+}
+
 const command = family({ group: 'sorted-set', categories: ['sortedset'], keys: ONE_KEY });
 
 export const zsetRangeCommands: readonly CommandSpec[] = [
@@ -312,6 +330,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     summary: 'Removes the members in a range of members',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
     validate: (args) => removalError(args, 'lex'),
+    grows: 'never',
     propagates: byHandler,
     events: eventThenDel('z', 'zremrangebylex'),
     changesNothing: firstKeyIsAbsent,
@@ -326,6 +345,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     summary: 'Removes the members in a range of ranks',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
     validate: (args) => removalError(args, 'rank'),
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('z', 'zremrangebyrank'),
     changesNothing: firstKeyIsAbsent,
@@ -340,6 +360,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
     summary: 'Removes the members in a range of scores',
     complexity: 'O(log(N)*M) with N members in the set and M removed',
     validate: (args) => removalError(args, 'score'),
+    grows: 'never',
     propagates: asSent,
     events: eventThenDel('z', 'zremrangebyscore'),
     changesNothing: firstKeyIsAbsent,
@@ -358,6 +379,7 @@ export const zsetRangeCommands: readonly CommandSpec[] = [
       const query = parseQuery(args, STORE);
       return typeof query === 'string' ? query : undefined;
     },
+    grows: storeGrowth,
     propagates: wholeKeys,
     events: storeEvents('z', 'zrangestore'),
     handler: (context) => handleRange(context, STORE),

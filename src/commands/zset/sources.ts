@@ -65,6 +65,13 @@ class PlainSet implements MemberSource {
   }
 }
 
+/** Opens a plain set, or in `view` a sorted one. 0 is an empty source. */
+export function openSource(keyspace: Keyspace, handle: Handle, view: ZsetView): MemberSource {
+  if (handle !== 0 && keyspace.type(handle) === ValueType.set) return new PlainSet(setsOf(keyspace), handle);
+  view.open(handle);
+  return view;
+}
+
 /** Sources with views that stay open. Later ones are opened for each use. */
 const OPEN_MAX = 64;
 
@@ -149,10 +156,6 @@ export class Sources {
   }
 
   #opened(i: number, view: ZsetView): MemberSource {
-    const handle = this.#handles[i]!;
-    if (handle !== 0 && this.#keyspace.type(handle) === ValueType.set)
-      return new PlainSet(setsOf(this.#keyspace), handle);
-    view.open(handle);
-    return view;
+    return openSource(this.#keyspace, this.#handles[i]!, view);
   }
 }

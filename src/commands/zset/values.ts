@@ -6,6 +6,8 @@ import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import type { CommandContext } from '../context.ts';
 import { Errors } from '../errors.ts';
+import type { Gauge } from '../growth/gauge.ts';
+import { addingBytes } from '../growth/values.ts';
 import { limitsOf, type ZsetEditor, type ZsetLimits } from './editor.ts';
 import type { ZsetView } from './view.ts';
 import type { Zsets } from './zsets.ts';
@@ -36,6 +38,20 @@ export function readZset(context: CommandContext, i: number): ZsetView | undefin
   if (key !== 0 && !isZset(context, key)) return undefined;
   const { view } = zsetsOf(context.keyspace);
   view.open(key);
+  return view;
+}
+
+/** Bounds adding so many members to the sorted set at argument 1. */
+export function addingMembers(gauge: Gauge, added: number): number {
+  const { settings } = gauge;
+  const [entriesMax, valueBytesMax] = [settings['zset-max-listpack-entries'], settings['zset-max-listpack-value']];
+  return addingBytes(gauge, ValueType.zset, gauge.findOf(ValueType.zset, 1), added, entriesMax, valueBytesMax);
+}
+
+/** Returns the sorted set at argument `i` for a bound, empty if there is none. */
+export function gaugedZset(gauge: Gauge, i: number): ZsetView {
+  const view = zsetsOf(gauge.keyspace).newView();
+  view.open(gauge.findOf(ValueType.zset, i));
   return view;
 }
 

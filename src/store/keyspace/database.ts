@@ -12,6 +12,7 @@ import { DIGEST_CHUNK_BYTES, digestChunks } from './digest.ts';
 import { ITEM_BYTES_MAX, ITEM_TRAILER_BYTES, type ItemTrailer, writeTrailer } from './item.ts';
 import { assertExpiry, assertKey, KeyTable } from './key-table.ts';
 import { INLINE_VALUE_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
+import type { SpareRoom } from './spare-room.ts';
 import { stringEncoding } from './string-encoding.ts';
 import { Encoding, type Handle, ValueType } from './types.ts';
 
@@ -377,10 +378,11 @@ export class Database extends KeyTable {
 
   /** Makes the string a raw one of `nextLength` ≥ `length` bytes. Its bytes are kept; those behind are undefined. */
   #grow(h: Handle, length: number, nextLength: number): Handle {
-    const { memory, records } = this.internals;
+    const { memory, records, spareRoom } = this.internals;
     const isInt = records.encoding(h) === Encoding.int;
     if (!isInt && nextLength <= records.capacity(h)) {
       if (nextLength > BIG_BYTES) memory.growBig(records.external(h), nextLength);
+      else spareRoom.filled(nextLength - length);
       records.writeMeta(h, ValueType.string, Encoding.raw, records.isExternal(h), records.clock(h), nextLength);
       return h;
     }
@@ -393,7 +395,7 @@ export class Database extends KeyTable {
       source = records.valueBytes;
       from = records.valueAt;
     }
-    const room = roomFor(nextLength);
+    const room = roomFor(nextLength, spareRoom);
     const isExternal = room > INLINE_VALUE_BYTES_MAX;
     const isBig = nextLength > BIG_BYTES;
     const block = isExternal ? records.allocateExternal(room, isBig) : 0;
@@ -444,7 +446,7 @@ function firstChanged(at: number, length: number, nextLength: number): number {
  * Returns the room for a string that has grown to `length`: twice as much, up to 1 MiB spare. A big string may reserve
  * more: only written memory is backed.
  */
-function roomFor(length: number): number {
+function roomFor(length: number, spareRoom: SpareRoom): number {
   if (length > BIG_BYTES) return Math.max(length, Math.min(2 * length, BIG_ROOM_BYTES_MAX));
-  return Math.min(BIG_BYTES, length + Math.min(length, SPARE_BYTES_MAX));
+  return Math.min(BIG_BYTES, length + spareRoom.take(Math.min(length, SPARE_BYTES_MAX)));
 }

@@ -14,6 +14,7 @@ import { FieldTable } from './field-table.ts';
 import { Pins, type PinsOwner } from './pins.ts';
 import { RecentKeys } from './recent-keys.ts';
 import { Records } from './record.ts';
+import { SpareRoom } from './spare-room.ts';
 import { FREED_AT_ONCE_MAX } from './value-kinds.ts';
 import type { Versions } from './versions.ts';
 
@@ -85,6 +86,7 @@ export class KeyspaceContext implements PinsOwner {
   readonly cold: ColdValues | undefined;
   readonly records: Records;
   readonly pins: Pins;
+  readonly spareRoom = new SpareRoom();
   readonly hasher: KeyedHash;
   /** Large form of hashes, and of sets, whose fields have no values. */
   readonly fields: FieldTable;

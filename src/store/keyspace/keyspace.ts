@@ -250,6 +250,11 @@ export class Keyspace {
     return this.#internals.isAboveTier;
   }
 
+  /** Room ahead of their need that growing values may still get in this entry. */
+  get spareBytesLeft(): number {
+    return this.#internals.spareRoom.leftBytes;
+  }
+
   get pins(): Pins {
     return this.#internals.pins;
   }
@@ -363,6 +368,7 @@ export class Keyspace {
 
   /** Sets the log record about to be applied; every change is stamped with it. */
   beginRecord(index: number, record: number): void {
+    if (record === 0) this.#internals.spareRoom.renew();
     this.versions.begin(index, record);
     this.recordNumber++;
   }

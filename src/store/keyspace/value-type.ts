@@ -17,6 +17,7 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   readonly rdbTypes: readonly number[];
   /** Most bytes in RDB for one byte of a packed value, if more than 1. The memory ceiling leaves room for them. */
   readonly rdbBytesPerByte?: number;
+  readonly footprint: Footprint;
   /** Set if a module provides this type in Redis. */
   readonly module?: RedisModule;
   /** Write, in upper case, that adds each of `TypeValues.parts`. ACL rules about it hold for HOLDFAST PART too. */
@@ -24,6 +25,17 @@ export interface ValueTypeDefinition<Values extends TypeValues = TypeValues> {
   /** Creates the values of this type for one keyspace, and registers their kinds (value-kinds.ts). */
   open(internals: KeyspaceContext): Values;
   reader(values: Values, options: ReadOptions): ValueReader | ValueLoader;
+}
+
+/** Most memory of a value for each part of its RDB form. COPY and RESTORE are bounded by it (src/commands/growth). */
+export interface Footprint {
+  /** Memory for each string besides its bytes, and for each other part. */
+  readonly stringBytes: number;
+  readonly numberBytes: number;
+  /** Memory for each byte of a string. */
+  readonly bytesPerByte: number;
+  /** Memory of the largest value, if the type has such a limit. */
+  readonly bytesMax?: number;
 }
 
 /** Facts about the module that provides a type in Redis. */

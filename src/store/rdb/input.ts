@@ -200,6 +200,19 @@ export class RdbInput {
     return 0;
   }
 
+  /** Skips a string without unpacking it. Returns its length. */
+  passString(): number {
+    this.#need(1);
+    if (this.#bytes[this.#at] !== (0xc0 | StringForm.lzf)) {
+      this.string(this.#skipped);
+      return this.#skipped.length;
+    }
+    this.#at++;
+    const [packed, length] = [this.length(), this.length()];
+    this.skip(packed);
+    return Math.min(length, packed * LZF_RATIO_MAX);
+  }
+
   skipString(): void {
     this.string(this.#skipped);
   }

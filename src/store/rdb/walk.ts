@@ -75,6 +75,28 @@ export const SNAPSHOT_PARTS: Readonly<Record<number, readonly RdbPart[]>> = {
   27: [...STREAM_HEAD, [...GROUP_HEAD, ACTIVE_CONSUMERS, [PENDING_ID]], ...PRODUCERS],
 };
 
+/** Layouts of the other types that are read. Scores as text (3) and compact hashes have none that RdbPart can state. */
+export const OLDER_PARTS: Readonly<Record<number, readonly RdbPart[]>> = {
+  1: [['string']],
+  9: ['string'],
+  10: ['string'],
+  12: ['string'],
+  13: ['string'],
+  14: [['string']],
+  15: [
+    ['string', 'string'],
+    'length',
+    'length',
+    'length',
+    ['string', 'length', 'length', [PENDING_ID, TIME, 'length'], ['string', TIME, [PENDING_ID]]],
+  ],
+  20: ['string'],
+  21: [...STREAM_HEAD, [...GROUP_HEAD, ACTIVE_CONSUMERS]],
+  22: [['length', 'string', 'string']],
+  23: ['string'],
+  25: [TIME, 'string'],
+};
+
 /** Decodes nine letters of 6 bits each, before 10 bits of version. */
 export function moduleName({ bytes, start }: Pick<StringSpan, 'bytes' | 'start'>): string {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';

@@ -145,7 +145,7 @@ test('only a write whose own work is the whole key may propagate it whole', () =
   expect(whole.filter(({ flags }) => flags.includes('fast')).map(({ name }) => name)).toEqual([]);
 });
 
-test.each(['propagates', 'events'])('the command table does not load a write without `%s`', (field) => {
+test.each(['propagates', 'events', 'grows'])('the command table does not load a write without `%s`', (field) => {
   const set = DEFINITION.table.specs.find(({ name }) => name === 'set')!;
   expect(() => new CommandTable([{ ...set, [field]: undefined }])).toThrow(/the write 'set' does not declare/);
   const xgroup = DEFINITION.table.specs.find(({ name }) => name === 'xgroup')!;

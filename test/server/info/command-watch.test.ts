@@ -159,7 +159,7 @@ describe('with commands that take their time', () => {
   beforeAll(() => {
     ManualNode.moreCommands = [
       command('takes', { class: 'read', handler: takes }),
-      command('writes', { class: 'write', propagates: changesNoKey, events: noEvents, handler: takes }),
+      command('writes', { class: 'write', grows: 'never', propagates: changesNoKey, events: noEvents, handler: takes }),
       command('quick', { class: 'read', complexity: 'O(1)', handler: takes }),
     ];
   });

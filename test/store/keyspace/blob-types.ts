@@ -194,6 +194,7 @@ export function blobType(number: number): ValueTypeDefinition<Blobs> {
     name: `blob${number}`,
     rdbTypes: [],
     module: { id, hasCopy: true, hasDigest: true, plural: 'blobs', neededServer: 'a test', countField: 'blobs' },
+    footprint: { stringBytes: 96, numberBytes: 8, bytesPerByte: 1 },
     open: (internals) => new Blobs(internals, type, id, number % 2 === 1),
     reader: readerOf,
   };

@@ -14,6 +14,7 @@ import { type Handle, ValueType } from '../../../store/keyspace/types.ts';
 import { DEFAULT_RESERVATION, type Insertion, parseInsert, parseReserve } from './arguments.ts';
 import type { Chain } from './chain.ts';
 import type { BloomFilters } from './filters.ts';
+import { inserting, insertingWithOptions, loading, reserving } from './growth.ts';
 import { headerOf, shapeOf } from './header.ts';
 import { HALVINGS_MAX, newShape, nextSubFilter, Option, type Shape, sizeOf, type SubFilter, sumOf } from './shape.ts';
 
@@ -339,6 +340,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     categories: ['bloom', 'fast'],
     validate: (args) => errorOf(parseReserve(args)),
     summary: 'Creates an empty Bloom filter',
+    grows: reserving,
     handler: handleReserve,
   }),
   write('bf.add', {
@@ -346,6 +348,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     arity: 3,
     summary: 'Adds an item to a Bloom filter, which is created if it is missing',
     complexity: PER_ITEM,
+    grows: (gauge) => inserting(gauge, WITH_DEFAULTS),
     handler: (context) => insert(context, WITH_DEFAULTS, false),
   }),
   write('bf.madd', {
@@ -353,6 +356,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     arity: -3,
     summary: 'Adds items to a Bloom filter, which is created if it is missing',
     complexity: PER_ITEM,
+    grows: (gauge) => inserting(gauge, WITH_DEFAULTS),
     handler: (context) => insert(context, WITH_DEFAULTS, true),
   }),
   write('bf.insert', {
@@ -362,6 +366,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     validate: (args) => errorOf(parseInsert(args)),
     summary: 'Adds items to a Bloom filter, which is created with these options if it is missing',
     complexity: PER_ITEM,
+    grows: insertingWithOptions,
     handler: handleInsert,
   }),
   write('bf.loadchunk', {
@@ -370,6 +375,7 @@ export const bloomCommands: readonly CommandSpec[] = [
     keyFlags: ['RW', 'update'],
     summary: 'Restores a chunk of a Bloom filter that BF.SCANDUMP returned',
     complexity: 'O(N) where N is the size of the chunk',
+    grows: (gauge) => loading(gauge, HEADER_CURSOR),
     handler: handleLoadchunk,
   }),
   read('bf.exists', {

@@ -26,7 +26,7 @@ import { ModuleItem, RdbType } from '../../../store/rdb/format.ts';
 import { printCbor } from './cbor.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { UNMETERED } from './meter.ts';
-import type { Value } from './packed.ts';
+import { DOCUMENT_BYTES_MAX, type Value } from './packed.ts';
 import { Parser } from './parse.ts';
 import { printPart, TEXT_BYTES_PER_BYTE, textBytesOf } from './print-parts.ts';
 import { Printer, TEXT_BYTES_MAX } from './print.ts';
@@ -207,6 +207,8 @@ export const jsonType: ValueTypeDefinition<Documents> = {
     neededServer: 'Redis 8 with RedisJSON, or Valkey with its JSON module',
     countField: 'documents',
   },
+  // Two bytes of CBOR may be a float with a long text.
+  footprint: { stringBytes: 0, numberBytes: 0, bytesPerByte: 12, bytesMax: DOCUMENT_BYTES_MAX },
   open: (internals) => new Documents(internals),
   reader: (documents) => new DocumentReader(documents),
 };

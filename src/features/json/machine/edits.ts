@@ -70,13 +70,19 @@ export function outermost({ matches, draft }: Call): Int32Array {
 /** Returns the new value in place of an old one, or of none; null removes it, and undefined leaves it. */
 export type Replacement = (old: Value | undefined) => Uint8Array | null | undefined;
 
+/** Returns whether a write adds the path's last name to the objects that lack it. */
+export function addsMember({ segments }: Path): boolean {
+  const last = segments.at(-1);
+  return last?.kind === 'members' && last.names.length === 1 && segments.at(-2)?.kind !== 'descend';
+}
+
 /** Replaces the values at a path in the draft. A path that ends in a name also adds that member to objects. */
 export function put(call: Call, document: Value, path: Path, replacement: Replacement): void {
   const { draft, matches, meter } = call;
   const { segments } = path;
   const last = segments.at(-1);
   const copy = draft.open(document, meter);
-  if (last?.kind === 'members' && last.names.length === 1 && segments.at(-2)?.kind !== 'descend') {
+  if (last?.kind === 'members' && addsMember(path)) {
     matches.find(copy, path, meter, segments.length - 1);
     const name = path.constants.subarray(last.names[0], endOf(path.constants, last.names[0]!));
     const objects = editEach(call, (bytes, at, entry) =>

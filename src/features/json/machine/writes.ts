@@ -6,6 +6,7 @@ import { MiB } from '../../../base/limits.ts';
 import { eventThenDel } from '../../../commands/effects/events.ts';
 import { asSent, byHandler, argList } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
+import type { Growth } from '../../../commands/growth/gauge.ts';
 import { type CommandSpec, family } from '../../../commands/spec.ts';
 import { type Args, parseInteger64 } from '../../../resp/args.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
@@ -13,6 +14,7 @@ import { ARRAY, BOOLEAN, type Call, handlerOf, isWanted, JSON_FAMILY, NUMBER, ST
 import { checkDepth, editEach, outermost, payForStore, put, type Replacement, save, store } from './edits.ts';
 import { JsonError, JsonErrors } from './errors.ts';
 import { FLOAT_TYPES, type FloatType } from './floats.ts';
+import { appendingText, puttingMany, puttingValue, puttingValuesFrom } from './growth.ts';
 import { merge } from './merge.ts';
 import { Ticks } from './meter.ts';
 import { narrowArrays } from './narrow.ts';
@@ -361,17 +363,16 @@ const command = family({
 });
 
 interface Write extends Pick<CommandSpec, 'usage' | 'arity' | 'summary' | 'handler'> {
-  /** The command never needs more memory. */
-  readonly shrinks?: true;
+  readonly grows: Growth;
   readonly event?: string;
   readonly more?: Partial<Pick<CommandSpec, 'actsAs' | 'complexity' | 'ignoresValues' | 'keys' | 'propagates'>>;
 }
 
-const write = (name: string, { shrinks, event = name, more, ...own }: Write): CommandSpec =>
+const write = (name: string, { event = name, more, ...own }: Write): CommandSpec =>
   command(name, {
     ...own,
     ...more,
-    flags: shrinks ? ['write'] : ['write', 'denyoom'],
+    flags: own.grows === 'never' ? ['write'] : ['write', 'denyoom'],
     events: eventThenDel('d', event),
   });
 
@@ -379,7 +380,7 @@ const deletion = (name: string): CommandSpec =>
   write(name, {
     usage: 'key [path]',
     arity: -2,
-    shrinks: true,
+    grows: 'never',
     event: 'json.del',
     more: { ignoresValues: namesOnlyRoots },
     summary: 'Deletes the values at a path, or the document',
@@ -390,6 +391,7 @@ export const jsonWrites: readonly CommandSpec[] = [
   write('json.set', {
     usage: 'key path value [NX|XX] [FPHA (FP16|BF16|FP32|FP64)]',
     arity: -4,
+    grows: puttingValue,
     more: { ignoresValues: namesOnlyRoots },
     summary: 'Sets the values at a path, or the whole document',
     handler: handlerOf(set, 7),
@@ -397,6 +399,7 @@ export const jsonWrites: readonly CommandSpec[] = [
   write('json.mset', {
     usage: '(key path value)...',
     arity: -4,
+    grows: puttingMany,
     more: {
       ignoresValues: (args) => namesOnlyRoots(args, 3),
       keys: { first: 1, last: -1, step: 3 },
@@ -409,6 +412,7 @@ export const jsonWrites: readonly CommandSpec[] = [
   write('json.merge', {
     usage: 'key path value',
     arity: 4,
+    grows: puttingValue,
     summary: 'Applies a merge patch to the values at a path',
     handler: handlerOf(mergeAtPath),
   }),
@@ -417,58 +421,63 @@ export const jsonWrites: readonly CommandSpec[] = [
   write('json.clear', {
     usage: 'key [path]',
     arity: -2,
-    shrinks: true,
+    grows: 'never',
     summary: 'Empties the containers at a path, and sets its numbers to 0',
     handler: handlerOf(clear, 3),
   }),
   write('json.numincrby', {
     usage: 'key path value:double',
     arity: 4,
+    grows: puttingValue,
     summary: 'Adds to the numbers at a path',
     handler: handlerOf((call) => calculate(call, true)),
   }),
   write('json.nummultby', {
     usage: 'key path value:double',
     arity: 4,
+    grows: puttingValue,
     summary: 'Multiplies the numbers at a path',
     handler: handlerOf((call) => calculate(call, false)),
   }),
   write('json.strappend', {
     usage: 'key [path] value',
     arity: -3,
+    grows: appendingText,
     summary: 'Appends to the strings at a path',
     handler: handlerOf(appendString, 4),
   }),
   write('json.toggle', {
     usage: 'key [path]',
     arity: -2,
-    shrinks: true,
+    grows: 'never',
     summary: 'Negates the booleans at a path',
     handler: handlerOf(toggle, 3),
   }),
   write('json.arrappend', {
     usage: 'key path value...',
     arity: -4,
+    grows: puttingValuesFrom(3),
     summary: 'Appends values to the arrays at a path',
     handler: handlerOf((call) => insert(call, 3)),
   }),
   write('json.arrinsert', {
     usage: 'key path index:int value...',
     arity: -5,
+    grows: puttingValuesFrom(4),
     summary: 'Inserts values into the arrays at a path',
     handler: handlerOf((call) => insert(call, 4, call.integerAt(3))),
   }),
   write('json.arrpop', {
     usage: 'key [path [index:int]]',
     arity: -2,
-    shrinks: true,
+    grows: 'never',
     summary: 'Removes and returns an element of the arrays at a path',
     handler: handlerOf(pop, 4),
   }),
   write('json.arrtrim', {
     usage: 'key path start:int stop:int',
     arity: 5,
-    shrinks: true,
+    grows: 'never',
     summary: 'Keeps a range of the arrays at a path',
     handler: handlerOf(trim),
   }),

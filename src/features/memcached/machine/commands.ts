@@ -14,7 +14,9 @@ import {
   vivifyItemEvents,
 } from '../../../commands/effects/events.ts';
 import { Errors } from '../../../commands/errors.ts';
+import type { Gauge } from '../../../commands/growth/gauge.ts';
 import { family, NO_KEYS, type CommandFlag, type CommandSpec, type Handler } from '../../../commands/spec.ts';
+import { lengthAt, moving } from '../../../commands/string/growth.ts';
 import { delayFlush, fitsItem, isItem, newCas, setTrailer, trailerOf } from '../../../commands/string/items.ts';
 import { isString, stringsOf } from '../../../commands/string/values.ts';
 import type { Args } from '../../../resp/args.ts';
@@ -265,6 +267,12 @@ function setFlags(context: CommandContext, { flags, invalidates }: Options): voi
   reply.ok();
 }
 
+/** Bounds a change of an item, or of a string that becomes one. Either may move to a longer block. */
+function itemGrowth(gauge: Gauge): number {
+  const length = lengthAt(gauge, KEY);
+  return moving(gauge, 2 * length, length);
+}
+
 function flush(context: CommandContext): void {
   const { args, db, nowMs, reply } = context;
   const exptime = args.integer(2);
@@ -322,6 +330,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Returns a string with its flags and cas, and changes its deadline or marks',
+      grows: itemGrowth,
       propagates: asTouchedItem,
       events: touchItemEvents,
       handler: withOptions('vclutTRW', fetch),
@@ -331,6 +340,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'denyoom', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Does what FETCH does, and creates a missing key',
+      grows: itemGrowth,
       propagates: asTouchedItem,
       events: vivifyItemEvents,
       handler: withOptions('vclutTRWN', fetch),
@@ -342,6 +352,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'denyoom', ...ALONE],
       keyFlags: ['RW', 'update'],
       summary: 'Stores a string with flags',
+      grows: itemGrowth,
       propagates: asStoredItem,
       events: storeItemEvents('set'),
       handler: withOptions('MFTCI', store, VALUE + 1),
@@ -351,6 +362,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', 'denyoom', 'fast', ...ALONE],
       keyFlags: ['RW', 'access', 'update'],
       summary: 'Changes an unsigned counter',
+      grows: itemGrowth,
       propagates: asItem,
       events: storeItemEvents('incrby'),
       handler: withOptions('MDJCNTt', count),
@@ -361,6 +373,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       categories: ['keyspace'],
       keyFlags: ['RM', 'delete'],
       summary: 'Deletes a key, or marks it stale',
+      grows: itemGrowth,
       propagates: asTouchedItem,
       events: removeItemEvents,
       handler: withOptions('CIT', remove),
@@ -370,6 +383,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       flags: ['write', ...ALONE],
       keyFlags: ['RW', 'update'],
       summary: 'Sets the flags of a string',
+      grows: itemGrowth,
       propagates: asTouchedItem,
       events: noEvents,
       handler: withOptions('FI', setFlags),
@@ -383,6 +397,7 @@ export const memcachedCommand: CommandSpec = family(shared)('memcached', {
       keys: NO_KEYS,
       summary: 'Has the database emptied later',
       forLog: flushForLog,
+      grows: 'carried',
       propagates: asItem,
       events: noEvents,
       handler: flush,

@@ -9,6 +9,7 @@ import { type CommandSpec, family, type Handler } from '../../../commands/spec.t
 import { SEARCH_API, type SearchApi } from './api.ts';
 import { definitionsOf, indexesIn } from './catalog.ts';
 import { SearchError } from './arg-reader.ts';
+import { addingFields } from './growth.ts';
 import { alter, create, deleteAlias, drop, dropsDocuments, purge, putAlias } from './writes.ts';
 
 export const SEARCH_HELP = [
@@ -62,13 +63,14 @@ const read = family({ ...shared, flags: ['readonly', 'noscript'], waitsWhen: alw
 const cursor = family({ ...shared, flags: ['readonly', 'noscript'] });
 const own = family({ group: 'holdfast', since: '0.1.0', insideExec: 'refuse' });
 
-const DELETING = { reach: 'flush', propagates: asDeletion, events: delEvent } as const;
+const DELETING = { reach: 'flush', grows: 'never', propagates: asDeletion, events: delEvent } as const;
 const DROPPING = {
   usage: 'index [DD]',
   arity: -2,
   categories: ['search', 'dangerous'],
   summary: 'Deletes an index, and with DD its documents',
   complexity: 'O(1), and with DD O(N) where N is the number of keys',
+  grows: 'never',
   handler: writing((context) => drop(context, 'DD')),
 } as const;
 const OLDER_DROPPING = {
@@ -104,6 +106,7 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -2,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Creates an index, which each node then fills',
+    grows: addingFields,
     handler: writing(create),
   }),
   write('ft.alter', {
@@ -111,6 +114,7 @@ export const searchCommands: readonly CommandSpec[] = [
     arity: -4,
     flags: ['write', 'denyoom', 'noscript'],
     summary: 'Adds fields to an index, which each node then fills anew',
+    grows: addingFields,
     handler: writing(alter),
   }),
   write('ft.dropindex', {
@@ -122,15 +126,23 @@ export const searchCommands: readonly CommandSpec[] = [
     usage: 'alias index',
     arity: 3,
     summary: 'Gives an index another name',
+    grows: 'carried',
     handler: writing((context) => putAlias(context, false)),
   }),
   write('ft.aliasupdate', {
     usage: 'alias index',
     arity: 3,
     summary: 'Gives an index another name, which another index may have had',
+    grows: 'carried',
     handler: writing((context) => putAlias(context, true)),
   }),
-  write('ft.aliasdel', { usage: 'alias', arity: 2, summary: 'Deletes an alias', handler: writing(deleteAlias) }),
+  write('ft.aliasdel', {
+    usage: 'alias',
+    arity: 2,
+    summary: 'Deletes an alias',
+    grows: 'never',
+    handler: writing(deleteAlias),
+  }),
   read('ft.search', {
     usage: `index query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] [RETURN count field...] [SUMMARIZE [option...]] [HIGHLIGHT [option...]] [SORTBY field [ASC|DESC]] [LIMIT offset:int count] ${QUERY_OPTIONS}`,
     arity: -3,

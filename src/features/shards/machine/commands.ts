@@ -9,7 +9,7 @@ import { NO_SHARDS } from './link-commands.ts';
 import { isPaired, PAIRED } from './pairing.ts';
 import { ownershipOf } from './part.ts';
 import { removeShard, replaceShard } from './roster-steps.ts';
-import { handover, nameAt, receive, slotsAt } from './steps.ts';
+import { handover, nameAt, receive, receiveGrowth, slotsAt } from './steps.ts';
 
 export const OWNERSHIP_HELP = [
   'SLOTS',
@@ -100,6 +100,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     usage: '(shard slots|CANCEL)',
     arity: -3,
     summary: 'Gives slots to another shard',
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: unlessPaired(moveSlots),
@@ -108,6 +109,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     usage: '(slots|CANCEL)',
     arity: 3,
     summary: 'Takes slots that no shard has',
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: unlessPaired(takeSlots),
@@ -116,6 +118,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     usage: '(id [FORCE]|CANCEL)',
     arity: -3,
     summary: 'Takes the place of the cluster that has the name of this shard',
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: unlessPaired(replaceShard),
@@ -124,6 +127,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     usage: 'shard [FORCE]',
     arity: -3,
     summary: 'Removes a shard',
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: unlessPaired(removeShard),
@@ -134,6 +138,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     // A full log must not keep slots closed.
     essential: true,
     summary: 'Logs a step of a move of slots',
+    grows: 'never',
     propagates: wholeKeys,
     events: noEvents,
     handler: handover,
@@ -145,6 +150,7 @@ export const ownershipSubcommands: readonly CommandSpec[] = [
     actsAs: { restore: always },
     summary: 'Stores keys of slots that move here',
     complexity: 'O(N) where N is the size of the values',
+    grows: receiveGrowth,
     propagates: wholeKeys,
     events: noEvents,
     handler: receive,

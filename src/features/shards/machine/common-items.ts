@@ -173,6 +173,7 @@ export const takeSubcommand: CommandSpec = family({ group: 'holdfast' })('shardt
   secretsFrom: (args, push) => {
     if (args.count > 6 && args.is(2, 'USER')) push(6);
   },
+  grows: 'carried',
   propagates: byHandler,
   events: noEvents,
   handler: take,

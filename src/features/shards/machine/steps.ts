@@ -25,7 +25,10 @@ import { SlotSet } from '../../../base/slot-set.ts';
 import { keySlot } from '../../../commands/cluster/slots.ts';
 import { replyOutcome } from '../../../commands/common/reply-forms.ts';
 import type { CommandContext } from '../../../commands/context.ts';
+import { loadingFile } from '../../../commands/dump/growth.ts';
 import { Errors } from '../../../commands/errors.ts';
+import type { Gauge } from '../../../commands/growth/gauge.ts';
+import { staging } from '../../../commands/parts/growth.ts';
 import { runStaged } from '../../../commands/parts/hidden.ts';
 import { hasKeysIn, type KeysAndPops } from '../../../commands/pops/kept-pops.ts';
 import type { Args } from '../../../resp/args.ts';
@@ -248,11 +251,17 @@ export function handover(context: CommandContext): void {
 /** Position behind the kind in HOLDFAST RECEIVE. */
 const FIRST_ITEM = 7;
 
+/** Returns the position of the file, behind the counted names of deleted keys; 0 if there is none. */
+function fileAtOf(args: Args, countAt: number): number {
+  const fileAt = countAt + 1 + (args.count > countAt ? args.integer(countAt) : NaN);
+  return fileAt > countAt && fileAt < args.count ? fileAt : 0;
+}
+
 function receiveKeys(context: CommandContext, slots: SlotSet, countAt: number): string | undefined {
   const { args, keyspace } = context;
   const db = keyspace.database(0);
-  const fileAt = countAt + 1 + (args.count > countAt ? args.integer(countAt) : NaN);
-  if (!(fileAt > countAt && fileAt < args.count)) return Errors.syntax;
+  const fileAt = fileAtOf(args, countAt);
+  if (fileAt === 0) return Errors.syntax;
   for (let i = countAt + 1; i < fileAt; i++) {
     if (!slots.has(keySlot(args.bytes, args.start(i), args.end(i)))) return FOREIGN_KEY;
     const key = db.find(args.bytes, args.start(i), args.end(i));
@@ -269,6 +278,16 @@ function receiveLarge(context: CommandContext, slots: SlotSet): string | undefin
   if (args.count < FIRST_ITEM + 2 || !(args.integer(FIRST_ITEM) >= 0)) return Errors.syntax;
   ownership.announcedSilenceMs = args.integer(FIRST_ITEM);
   return runStaged(context, args.view(FIRST_ITEM + 1)) ?? receiveKeys(context, slots, FIRST_ITEM + 2);
+}
+
+/** Bounds HOLDFAST RECEIVE. Ids are carried, and an install moves what has arrived already. */
+export function receiveGrowth(gauge: Gauge): number {
+  const { args } = gauge;
+  const isLarge = args.is(6, 'LARGE');
+  const countAt = isLarge ? FIRST_ITEM + 2 : FIRST_ITEM;
+  if (!(isLarge || args.is(6, 'KEYS')) || args.count < countAt) return 0;
+  const fileAt = fileAtOf(args, countAt);
+  return (isLarge ? staging(gauge, args.view(FIRST_ITEM + 1)) : 0) + (fileAt === 0 ? 0 : loadingFile(gauge, fileAt));
 }
 
 function installLarge(context: CommandContext, slots: SlotSet): string | undefined {

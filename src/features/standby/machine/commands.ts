@@ -22,6 +22,7 @@ import { DEFINITIONS } from '../../../commands/definitions.ts';
 import { noEvents } from '../../../commands/effects/events.ts';
 import { changesNoKey } from '../../../commands/effects/propagation.ts';
 import { Errors } from '../../../commands/errors.ts';
+import { staging } from '../../../commands/parts/growth.ts';
 import { hasKeysIn } from '../../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK } from '../../../commands/record-clock.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
@@ -284,6 +285,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
     class: 'write',
     essential: true,
     summary: 'Notifies this cluster of a standby or a successor',
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => replyOutcome(context.reply, link(context)),
@@ -294,6 +296,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
     class: 'write',
     essential: true,
     summary: 'Makes this cluster a primary',
+    grows: 'never',
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => replyOutcome(context.reply, promote(context)),
@@ -317,6 +320,7 @@ export const standbySubcommands: readonly CommandSpec[] = [
       if (args.is(2, 'USERS') || args.is(2, 'IDS')) for (let i = 4; i < args.count; i++) push(i);
       if (args.is(2, 'STAGED')) push(3);
     },
+    grows: (gauge) => (gauge.args.count > 3 && gauge.args.is(2, 'STAGED') ? staging(gauge, gauge.args.view(3)) : 0),
     propagates: changesNoKey,
     events: noEvents,
     handler: (context) => replyOutcome(context.reply, step(context)),

@@ -64,6 +64,7 @@ const command = family({
   essential: true,
   insideExec: 'refuse',
   flags: ['admin', 'noscript', 'no_multi'],
+  grows: 'never',
   propagates: changesNoKey,
   events: noEvents,
 });

@@ -9,6 +9,8 @@ import type { CommandContext } from '../../../commands/context.ts';
 import { onlyNewEvent } from '../../../commands/effects/events.ts';
 import { asSent } from '../../../commands/effects/propagation.ts';
 import { Errors, wrongArity } from '../../../commands/errors.ts';
+import type { Gauge } from '../../../commands/growth/gauge.ts';
+import { SPLIT_BYTES, tableGainBytes } from '../../../commands/growth/sizes.ts';
 import { type CommandSpec, family, type Handler, ONE_KEY } from '../../../commands/spec.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { ByteSpan, Handle } from '../../../store/keyspace/types.ts';
@@ -150,6 +152,12 @@ const get: OnKey = (context, dictionaries, key) => {
   }
 };
 
+/** Bounds a suggestion, whose text is kept a second time, folded. */
+function addGrowth(gauge: Gauge): number {
+  const key = gauge.findOf(SUGGESTIONS_TYPE, 1);
+  return 2 * gauge.args.length(2) + SPLIT_BYTES + tableGainBytes(key === 0 ? 0 : gauge.db.countBound(key));
+}
+
 const shared = {
   group: 'search',
   categories: ['search'],
@@ -171,6 +179,7 @@ export const suggestionCommands: readonly CommandSpec[] = [
     flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'update'],
     summary: 'Adds a suggestion to a dictionary, or changes its weight',
+    grows: addGrowth,
     handler: onKey('lookupWrite', add),
   }),
   write('ft.sugdel', {
@@ -179,6 +188,7 @@ export const suggestionCommands: readonly CommandSpec[] = [
     flags: ['write'],
     keyFlags: ['RW', 'delete'],
     summary: 'Deletes a suggestion, and the dictionary with its last',
+    grows: 'never',
     handler: onKey('lookupWrite', remove),
   }),
   read('ft.sugget', {

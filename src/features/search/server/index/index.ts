@@ -12,6 +12,7 @@ import type { ByteSpan, Handle, ValueType } from '../../../../store/keyspace/typ
 import { KeyedHash } from '../../../../store/memory/hash.ts';
 import type { Meter } from '../../../json/machine/meter.ts';
 import { typeOf } from '../../machine/catalog.ts';
+import { FIELD_HEAP_BYTES } from '../../machine/growth.ts';
 import { type Language, languageNamed } from '../../machine/languages.ts';
 import type { FieldSchema, Schema } from '../../machine/schema.ts';
 import type { Trainer } from '../cells/trainer.ts';
@@ -40,8 +41,6 @@ const NATIVE_HASH_BYTES = 1024;
 /** Fingerprint that equals no hash, so the next change of the document indexes the field again. */
 const NOT_HASHED = 0.5;
 
-/** Heap that an index takes for each field. */
-const FIELD_HEAP_BYTES = 4096;
 export const heapBytesOf = ({ fields }: Schema): number => fields.length * FIELD_HEAP_BYTES;
 
 export class Index {
