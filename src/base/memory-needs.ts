@@ -197,12 +197,13 @@ export interface WaitingLimits {
 export const WAITING_LIMITS_MAX: WaitingLimits = { keys: WAITING_KEYS_MAX, bytes: WAITING_BYTES_MAX };
 
 /**
- * Returns the limits for blocked clients in a cluster whose members can all spare this much of their heaps. A key
- * takes about 500 bytes there, so the keys get half. Apply uses the result: a change needs a machine version.
+ * Returns the limits for blocked clients in a cluster whose members can all spare this much of their heaps. Load keeps
+ * 128 MiB of that, and a key takes up to 896 bytes with its garbage. Apply uses the result, so a change needs a machine
+ * version.
  */
 export function waitingLimitsOf(spareBytes: number): WaitingLimits {
   return {
-    keys: Math.min(WAITING_KEYS_MAX, Math.max(WAITING_KEYS_MIN, Math.floor(spareBytes / KiB))),
+    keys: Math.min(WAITING_KEYS_MAX, Math.max(WAITING_KEYS_MIN, Math.floor((spareBytes - 128 * MiB) / 896))),
     bytes: Math.min(WAITING_BYTES_MAX, Math.max(WAITING_BYTES_MIN, wholeMiB(spareBytes / 16))),
   };
 }
