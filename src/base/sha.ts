@@ -15,15 +15,16 @@ export const sha256Hex = (text: string): string => hash('sha256', Buffer.from(te
 /** Returns the HMAC-SHA-256 of a text. */
 export const hmacHex = (key: string, text: string): string => createHmac('sha256', key).update(text).digest('hex');
 
-/** Salt, length and cost. */
-const SLOW = ['holdfast', 16, { N: 4096 }] as const;
+const SLOW_SALT = 'holdfast';
+const SLOW_BYTES = 16;
+const SLOW_COST = { N: 4096 };
 
 /** Hashes a secret so that each guess costs milliseconds. The salt is fixed, since nodes compare the results. */
-export const slowHashHex = (text: string): string => scryptSync(text, ...SLOW).toString('hex');
+export const slowHashHex = (text: string): string => scryptSync(text, SLOW_SALT, SLOW_BYTES, SLOW_COST).toString('hex');
 
 /** Makes the same hash in the thread pool, so replicated code must not use it. */
 export function slowHashLater(text: string, done: (hex: string) => void): void {
-  scrypt(text, ...SLOW, (error, key) => {
+  scrypt(text, SLOW_SALT, SLOW_BYTES, SLOW_COST, (error, key) => {
     if (error !== null) throw error;
     done(key.toString('hex'));
   });

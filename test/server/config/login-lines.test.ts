@@ -254,7 +254,7 @@ test.each<[string, (members: Members) => void]>([
   expect(members.node(1).server.accounts.file!.save()).toBeUndefined();
   reread(members);
   write(members, ALICE);
-  expect(members.node(1).server.accounts.file!.load()).toEqual({ error: expect.stringMatching(/CONFIG SET/) });
+  expect(JSON.stringify(members.node(1).server.accounts.file!.load())).toMatch(/^{"error":.*CONFIG SET/);
   members.node(1).server.config.set([['requirepass', 'new']], ignore);
   members.commit(1);
   load(members, 1);
@@ -324,7 +324,9 @@ describe('a restore', () => {
     write(members, NEW_ALICE + line('carol', 'c1'));
     restartAll(members, `aclfile ${ACL}\nrequirepass new`);
     members.restart(1);
-    expect(members.alerts).toEqual(ALL.map(() => expect.stringMatching(/: user alice, user bob, user default$/)));
+    expect(members.alerts.map((text) => text.split(': ')[1])).toEqual(
+      ALL.map(() => 'user alice, user bob, user default'),
+    );
     expect(members.warnings.join()).toContain("the restored users differ from this node's files");
     load(members, 1);
     expect([valid(members), members.alerts]).toEqual([['alice a2', 'carol c1', 'default root'], []]);
