@@ -2,7 +2,7 @@
 // for the entries that are committed and not applied; so the time to apply those is limited. Owns its measurement.
 //
 // What must hold:
-// - A client with few writes under way is never held back, whatever others send.
+// - A client with few writes under way is never held back here. The server bounds the sum over many such clients.
 // - A client that is held back has writes under way, whose answers let it continue: no other wake-up is needed.
 // - Clients that are held back get equal shares.
 
@@ -13,7 +13,7 @@ const AHEAD_MS = 6;
  * further.
  */
 const SYNC_MS_MAX = 10;
-/** Writes that a client may always have under way. */
+/** Writes under way below which a client's pipeline is not long. */
 const ALWAYS = 32;
 /** Assumed time for a record before any measurement: cold code. */
 const RECORD_MS_FIRST = 0.02;
@@ -26,8 +26,10 @@ export class ClientBacklog {
   readonly #underWay: () => number;
   /** Records applied since apply began to run. */
   records = 0;
+  /** Records that this node has taken into a batch since its start. */
+  taken = 0;
   /** Recent time to apply a record, its reply included. */
-  #recordMs = RECORD_MS_FIRST;
+  recordMs = RECORD_MS_FIRST;
   /** Recent time from the log's taking an entry to its commit. */
   #syncMs = SYNC_MS_FIRST;
 
@@ -35,9 +37,18 @@ export class ClientBacklog {
     this.#underWay = underWay;
   }
 
+  get underWay(): number {
+    return this.#underWay();
+  }
+
+  /** Number of taken records that are applied, refused or given up. It falls when a leader is found, since records count only then. */
+  get settled(): number {
+    return this.taken - this.underWay;
+  }
+
   /** Records that apply ran for `ms`. */
   ran(ms: number): void {
-    if (this.records > 0) this.#recordMs = towards(this.#recordMs, ms / this.records);
+    if (this.records > 0) this.recordMs = towards(this.recordMs, ms / this.records);
     this.records = 0;
   }
 
@@ -51,8 +62,8 @@ export class ClientBacklog {
    */
   stalls(own: number, waiting: number): boolean {
     if (own < ALWAYS) return false;
-    const recordsMax = (AHEAD_MS + Math.min(this.#syncMs, SYNC_MS_MAX)) / this.#recordMs;
-    return this.#underWay() >= recordsMax && own >= recordsMax / (waiting + 1);
+    const recordsMax = (AHEAD_MS + Math.min(this.#syncMs, SYNC_MS_MAX)) / this.recordMs;
+    return this.underWay >= recordsMax && own >= recordsMax / (waiting + 1);
   }
 }
 

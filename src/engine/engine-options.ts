@@ -53,8 +53,6 @@ export interface EngineHost {
   serveWokenReads(): void;
   /** Called when role, leader or readiness changed. */
   stateChanged(): void;
-  /** Called when there is room again after `congested`. */
-  uncongested(): void;
   /** Takes the members and their addresses: before any other call, and after every change. */
   membersChanged(members: readonly MemberAddress[]): void;
   /** Announces a transfer that another member has asked for. Returns the function that announces its end. */

@@ -15,7 +15,6 @@ import { APPLY_WINDOW_BYTES, BATCH_RECORDS_MAX, BATCH_TARGET_BYTES, MiB } from '
 import { LogClock } from '../base/log-clock.ts';
 import { Errors } from '../commands/errors.ts';
 import { ApplyLoop, type ApplyHost, type OtherMessage } from './apply-loop.ts';
-import { Backpressure } from './backpressure.ts';
 import { areWhole, entryOfNobody, waitersOfEntry } from './batches.ts';
 import { ClientBacklog } from './client-backlog.ts';
 import { ConsensusRequests } from './consensus-requests.ts';
@@ -51,7 +50,7 @@ import { WriteTimings } from './write-timings.ts';
  */
 const PROPOSALS_IN_FLIGHT_MAX = 1;
 const BACKLOG_BYTES_MAX = 64 * MiB;
-/** Unsettled bytes forwarded to the leader above which sockets are not read; far below the limit of a peer's queue. */
+/** Unsettled bytes forwarded to the leader above which writers wait; far below the limit of a peer's queue. */
 const FORWARDED_BYTES_MAX = 8 * MiB;
 /**
  * Applied bytes after which consensus is notified; it hands over entries while fewer than four times as many are
@@ -80,10 +79,6 @@ export class Engine implements ApplyHost {
   readonly #groupCommit: GroupCommitDelay;
   readonly #gatherTime = new GatherTime();
   readonly requests: ConsensusRequests;
-  readonly backpressure = new Backpressure(
-    () => this.congested,
-    () => this.#options.host.uncongested(),
-  );
   readonly backlog = new ClientBacklog(() =>
     this.leader === 0 ? 0 : this.#proposals.records + this.#forwards.records + this.#batch.count,
   );
@@ -288,7 +283,7 @@ export class Engine implements ApplyHost {
     return this.isSettling || this.requests.isTransferring || this.logVersion.isBelowFloor;
   }
 
-  /** True when too much is on its way to the log: sockets should not be read until `uncongested`. */
+  /** True when too much is on its way to the log: only small writes of idle clients should be taken. */
   get congested(): boolean {
     return (
       this.#proposals.bytes + this.#batch.records.recordBytes > BACKLOG_BYTES_MAX ||
@@ -344,6 +339,7 @@ export class Engine implements ApplyHost {
     const { records } = this.#batch;
     if (!this.#refused.isEmpty && this.#refused.has(records)) return refuseAgain(records, this.#options.host);
     records.end();
+    this.backlog.taken++;
     if (this.#batch.isFull) this.flush();
     else this.#scheduleFlush();
   }
@@ -422,6 +418,7 @@ export class Engine implements ApplyHost {
     });
     rider.fill(this.beginRecord(rider.kind, 2, 0, 0, sequence));
     this.#batch.records.end();
+    this.backlog.taken++;
   }
 
   #propose(takesRider: boolean): void {
@@ -593,6 +590,7 @@ export class Engine implements ApplyHost {
     const isOutOfMemory = this.policy.isOutOfMemory();
     if (this.#batch.count + count > BATCH_RECORDS_MAX) this.flushNow();
     this.#gatherTime.forwarded(from, count);
+    this.backlog.taken += count;
     const taken = isOutOfMemory
       ? withoutGrowth(records, count, this.machine, this.policy.outOfMemoryError(), this.policy.areSegmentsFull())
       : records;
@@ -656,7 +654,6 @@ export class Engine implements ApplyHost {
       this.#groupCommit.begin(ownRecords, count, this.#gatherTime.takeMs(ownRecords, count));
     if (!this.isLeader) this.#forwarder.answered(this.sink.answered);
     this.flush();
-    this.backpressure.check();
   }
 
   /** Records how far apply has got, before replies and reads tell clients of it. */
@@ -704,7 +701,6 @@ export class Engine implements ApplyHost {
     this.#options.host.stateChanged();
     // Batches may have waited for proposals that are gone now.
     this.flush();
-    this.backpressure.check();
   }
 
   #dropped(): void {
@@ -747,7 +743,6 @@ export class Engine implements ApplyHost {
     const waitMs = hasNoMajority ? this.#options.leaderWaitMs : patienceMs(this.#options);
     if (this.#batch.count > 0 && now - this.#batch.openedMs > waitMs) this.#refuseBatch(this.lateError);
     this.logVersion.tick();
-    this.backpressure.check();
     this.#options.host.flush();
   }
 }

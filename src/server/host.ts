@@ -61,7 +61,6 @@ import type { ReplicaStream } from './replicas/stream.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, ExecPreparer, OtherProtocol, Service } from './service.ts';
 import type { ReplyForecasts } from './sessions/reply-forecast.ts';
 import type { Blocked, SessionView } from './sessions/session-view.ts';
-import type { StalledWriters } from './sessions/stalled-writers.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
 import type { Snapshots } from './snapshots.ts';
 
@@ -113,6 +112,8 @@ export interface ServerOptions {
   readonly startMs?: number;
   /** Memory for this process; connections get a share of it. */
   readonly machineBytes?: number;
+  /** Bytes of writes under way above which writers take turns, for the simulation, whose writes are few and small. */
+  readonly writeWindowBytes?: number | undefined;
   /** Returns the memory limit of the process's control group; 0: none. */
   readonly groupMemoryBytes?: () => number;
   /** Runs a full garbage collection, which alone gives a WebAssembly memory back. */
@@ -238,7 +239,13 @@ export interface ServerHost extends ServerApi {
     /** Reads requirepass again. */
     configured(): void;
   };
-  readonly sessions: ReadonlyMap<number, SessionView> & { readonly stalledWriters: StalledWriters };
+  readonly sessions: ReadonlyMap<number, SessionView>;
+  readonly writers: {
+    /** Returns whether a write of this size must wait for its turn at the log. */
+    stalls(session: SessionView, bytes: number): boolean;
+    isTooFarAhead(session: SessionView): boolean;
+    admitted(session: SessionView, bytes: number): void;
+  };
   readonly local: LocalRunner;
   readonly gate: {
     /** Returns the error of a command that must not run. */
@@ -311,6 +318,7 @@ export interface ServerHost extends ServerApi {
     heldBy(name: string): ReadonlySet<SessionView>;
     /** Retries those sessions at the next flush. */
     wake(name: string): void;
+    readonly counts: ReadonlyArray<readonly [name: string, sessions: number]>;
   };
   readonly checks: ActiveList<CommandCheck>;
   readonly observers: ActiveList<ApplyObserver>;

@@ -167,6 +167,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   #lastCronMs = 0;
   #isCronPaused = false;
   readonly inputScheduler: InputScheduler<Session>;
+  readonly writers: StalledWriters;
   #stopped = false;
 
   constructor(options: ServerOptions) {
@@ -239,6 +240,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       (session) => this.guard(session, () => session.input.resume()),
       () => this.flush(),
     );
+    this.writers = new StalledWriters(this);
   }
 
   /** Call it once, before anything else. */
@@ -638,11 +640,6 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       for (const sequence of order.owed) this.fail(id, sequence, Errors.uncertain);
   }
 
-  uncongested(): void {
-    this.gates.wake('log');
-    this.flush();
-  }
-
   stopped(reason: string): void {
     this.options.onStopped(reason);
   }
@@ -677,6 +674,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.serveWokenReads();
     this.blocked.settle();
     this.blocked.unclaimed.send();
+    this.writers.serve();
     if (this.#resuming.length > 0) this.inputScheduler.open();
     while (this.#resuming.length > 0) {
       const resuming = this.#resuming;
@@ -750,18 +748,18 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {
         const isQuiet = now - session.lastActiveMs > values.timeout * 1000 && session.order.pendingWrites === 0;
-        const waits = this.blocked.has(session.id) || this.pause.has(session.id);
+        const waits = this.blocked.has(session.id) || this.pause.has(session.id) || session.heldBy === 'log';
         if (isQuiet && !waits && !this.#listens(session)) session.close();
       }
     }
     this.flush();
+    this.gates.review(now);
   }
 }
 
 /** Sessions by number. Remembers the last one found, since a pipeline's replies come together. */
 class Sessions extends Map<number, Session> {
   #last: Session | undefined;
-  readonly stalledWriters = new StalledWriters();
 
   override get(id: number): Session | undefined {
     if (this.#last?.id !== id) this.#last = super.get(id);
@@ -774,7 +772,6 @@ class Sessions extends Map<number, Session> {
   }
 
   override delete(id: number): boolean {
-    this.stalledWriters.closed(id);
     this.#last = undefined;
     return super.delete(id);
   }

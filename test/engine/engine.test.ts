@@ -50,21 +50,20 @@ describe('forwards', () => {
     const node = ManualNode.follower();
     const client = node.connect();
     for (let n = 0; n < 20; n++) client.sendBytes(big(n));
-    expect(node.engine.congested).toBe(true);
+    expect(node.server.gates.heldBy('log').size).toBe(1);
     expect(node.forwards.length).toBeLessThan(15);
     expect(client.paused).toBe(true);
     for (let turns = 0; node.forwards.length > 0 && turns < 50; turns++) node.commitForward(node.forwards[0]!);
     expect(count(client.take(), OK)).toBe(20);
-    expect(node.engine.congested).toBe(false);
+    expect(node.server.gates.heldBy('log').size).toBe(0);
     expect(client.paused).toBe(false);
   });
 
   test('many small ones are held back too, since their objects count', () => {
     const node = ManualNode.follower();
-    const clients = Array.from({ length: 100 }, () => node.connect());
     // Their bytes alone take less than 1 MiB.
     for (let n = 0; n < 8000 && !node.engine.congested; n++) {
-      clients[n % clients.length]!.send('SET a 1');
+      node.connect().send('SET a 1');
       // Each write leaves alone, as it does after its longest wait.
       node.clock.nowMs += GATHER_MS_MAX;
       node.engine.flush();

@@ -28,6 +28,7 @@ import type { NodeTime } from './clock.ts';
 import { SimThread } from './clock.ts';
 import { SimComputer, UnsyncedFiles } from './computer.ts';
 import type { SimDisk } from './disk.ts';
+import { checkWakes } from './held-sessions.ts';
 import { SimCell, SimLink } from './link.ts';
 import { SimTransport } from './network.ts';
 import type { Simulator } from './simulator.ts';
@@ -395,6 +396,7 @@ export class Life {
       openReplayer: (() => sim.consumer.olderChangesOf(this)) as OpenReplayer,
       divergence: sim.odd.storeOf(this),
       startsEmpty: store.lastIndex === 0,
+      writeWindowBytes: sim.writeWindowBytes,
       ...sim.part?.serverOptions(this),
       onShutdown: () => undefined,
       onStopped: (reason) => this.#stopped(reason),
@@ -599,6 +601,7 @@ export class Life {
     const write = (level: string) => (fields: object, message: string) => {
       this.node.sim.trace(`n${this.node.id} ${level} ${message} ${JSON.stringify(fields)}`);
       this.node.sim.priorities.logged(this, fields, message);
+      checkWakes(this, fields);
     };
     return { debug: () => undefined, info: write('info'), warn: write('warn'), error: write('error') };
   }

@@ -25,6 +25,7 @@ import { FatalRecords } from './fatal-records.ts';
 import type { Crash } from './computer.ts';
 import { FAULT_KINDS, Faults, type FaultKind } from './faults.ts';
 import { FillingDisks, type Sizes } from './filling-disks.ts';
+import { haveAllWoken } from './held-sessions.ts';
 import { type ClocksMode, MemberClocks, withClocks } from './member-clocks.ts';
 import { MemberWork } from './members.ts';
 import { SimNetwork, type NetworkProfile } from './network.ts';
@@ -186,6 +187,8 @@ export interface RunOptions extends Sizes {
   readonly priorities?: true | PriorityProfile;
   /** If set, members have different timeouts, and are suspended. If absent, the seed of an ordinary run chooses. */
   readonly clocks?: ClocksMode | false;
+  /** Bytes of writes under way above which a node's writers take turns; by default more than they ever send. */
+  readonly writeWindowBytes?: number;
   /** Called before the run, to schedule faults and checks of a test's own. */
   readonly script?: (sim: Simulator) => void;
   /** Numbers of the faults to skip. The other faults are unchanged. */
@@ -268,6 +271,7 @@ export class Simulator {
   readonly odd: OddMember;
   readonly events = new Trace();
   readonly settings: Settings;
+  readonly writeWindowBytes: number | undefined;
   readonly verdict: boolean | 'closes';
   /** Times that an engine stopped between two records of an entry. */
   pausedEntries = 0;
@@ -287,6 +291,7 @@ export class Simulator {
     this.scheduler = this.part?.scheduler ?? new Scheduler();
     this.#onTrace = options.onTrace;
     this.#bugs = bugs;
+    this.writeWindowBytes = options.writeWindowBytes;
     this.#breakMembership = bugs?.membership ?? (() => () => undefined);
     const prng = new Prng(seed, 1);
     // Always draw both values, so that overriding one changes nothing else in the run.
@@ -621,6 +626,7 @@ export class Simulator {
     const isHealed = (): boolean => this.#present.every((node) => this.#isCurrent(node)) && this.odd.isHealed;
     if (this.odd.enabled) this.#await('the odd member is healed', HEAL_LIMIT_MS, isHealed);
     this.priorities.check((what, limitMs, condition) => this.#await(what, limitMs, condition));
+    this.#await('every held session has woken', HEAL_LIMIT_MS, haveAllWoken(this.#serving));
     this.#everyNodeServes();
     this.#await('elements that no client got are back', HEAL_LIMIT_MS, () => this.history.putBacks.isSettled);
     this.pops.check((what, condition) => this.#await(what, HEAL_LIMIT_MS, condition));

@@ -62,6 +62,12 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     { labels: { thread: 'engine' }, value: stats.engineStallMsMax / 1000 },
     { labels: { thread: 'consensus' }, value: stats.consensusStallMsMax / 1000 },
   ]);
+  text.family(
+    'holdfast_held_clients',
+    'gauge',
+    'Connections whose next command waits, by the gate that holds it',
+    source.heldClients.map(([gate, value]) => ({ labels: { gate }, value })),
+  );
   writeDroppedLogLines(text, server.droppedLogLines);
   writeConsensusMetrics(text, {
     ...raft,

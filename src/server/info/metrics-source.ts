@@ -25,6 +25,7 @@ export interface MetricsSource {
   /** Last sample of each event. */
   readonly spikes: ReadonlyArray<{ readonly name: string; readonly atSeconds: number; readonly ms: number }>;
   readonly busySeconds: number;
+  readonly heldClients: ServerHost['gates']['counts'];
   /** Reason why this node does not serve now. */
   readonly notReady: string | undefined;
   readonly features: ReadonlyArray<Pick<Service, 'labels' | 'writeMetrics'>>;
@@ -47,6 +48,7 @@ export function metricsSource(server: ServerHost): MetricsSource {
     slowLog: { length: slowLog.length, lastId: newest?.id ?? 0, lastUs: newest?.amount ?? 0 },
     spikes: latency.events.flatMap(({ name, samples }) => samples.slice(-1).map((sample) => ({ name, ...sample }))),
     busySeconds: server.options.process().busySeconds,
+    heldClients: server.gates.counts,
     notReady: whyNotReady(server),
     features: server.services,
   };

@@ -23,7 +23,7 @@ import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'blocked' | 'catchUps' | 'config' | 'flush' | 'guard' | 'options' | 'questions' | 'sessions'
+  'accounts' | 'blocked' | 'catchUps' | 'config' | 'flush' | 'guard' | 'local' | 'options' | 'questions' | 'sessions'
 >;
 
 interface ListRequest {
@@ -171,7 +171,13 @@ export class ClientList implements ClientsApi {
   }
 
   #ownLines({ filter, hasRedis8Forms }: ListRequest): ClientLine[] {
-    return this.#matching(filter).map(({ info }) => ({ id: info.id, text: clientLine(info, hasRedis8Forms) }));
+    const { runningSession } = this.#server.local;
+    return this.#matching(filter).map((session) => {
+      const { heldBy, info } = session;
+      // Libraries that parse CLIENT INFO strictly take CLIENT LIST as text. So only this has the field, and only if set.
+      const gate = heldBy === undefined || session === runningSession ? '' : ` gate=${heldBy}`;
+      return { id: info.id, text: clientLine(info, hasRedis8Forms) + gate };
+    });
   }
 
   /** Returns the number of sessions closed. The caller must still get its reply, so it is left out. */

@@ -101,6 +101,22 @@ export class Dispatcher {
     }
   }
 
+  /** Asks a gate again about the command that it holds. Runs nothing. */
+  stallsAt(gate: Gate, args: Args): boolean {
+    const { table } = this.#server;
+    const found = table.lookup(args);
+    const spec = this.#session.transaction.active ? found : (found?.alone ?? found);
+    if (spec?.wraps === undefined || args.count <= spec.wraps.argCount) return gate.stalls(this.#session, spec, args);
+    // A wrapper passes some gates twice: for itself, and for the command inside.
+    const stallsWrapper = this.#server.gates
+      .routeOf(spec)
+      .accepted.some(({ name, stalls }) => name === gate.name && stalls(this.#session, spec, args));
+    if (stallsWrapper) return true;
+    args.shift(spec.wraps.argCount);
+    const inner = table.lookup(args);
+    return inner === undefined || gate.stalls(this.#session, inner, args);
+  }
+
   #queue(spec: CommandSpec, args: Args, start: number, end: number): undefined {
     const { order, transaction } = this.#session;
     transaction.queue(spec, args.bytes, start, end);
@@ -120,6 +136,7 @@ export class Dispatcher {
     const writes = spec.name === 'exec' && session.transaction.hasWrite;
     const gate = writes ? firstClosed(route.write, session, spec, args) : undefined;
     if (gate !== undefined) return gate;
+    if (writes) this.#server.writers.admitted(session, session.transaction.bytes);
     this.#count(spec, args);
     this.#runSession(spec, args);
     return undefined;
@@ -145,6 +162,7 @@ export class Dispatcher {
     const route = server.gates.routeOf(spec);
     gate = firstClosed(route.accepted, session, spec, args) ?? firstClosed(route.write, session, spec, args);
     if (gate !== undefined) return gate;
+    server.writers.admitted(session, isExec ? transaction.bytes : end - start);
     this.#count(spec, args);
     if (isExec) {
       if (transaction.active) transaction.id = copyBytes(args.bytes, idStart, idEnd);
@@ -213,6 +231,7 @@ export class Dispatcher {
 
   #sendWrite(spec: CommandSpec, args: Args, start: number, end: number, silent: boolean): void {
     const session = this.#session;
+    this.#server.writers.admitted(session, end - start);
     const sequence = session.order.next(this.#server.stats.ofCommand(spec), silent);
     if (spec.flags.includes('blocking') && spec.waitsWhen?.(args) !== false) {
       this.blockingSequence = sequence;

@@ -3,6 +3,7 @@
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
+import { sizeOf } from '../memory-gate.ts';
 import { isPublication, mayPublishFromLog } from './logged-messages.ts';
 import type { SessionView } from './session-view.ts';
 
@@ -12,7 +13,13 @@ export type Stage = (typeof STAGES)[number];
 
 /** Session with the parts that gates ask. */
 export interface GatedSession extends SessionView {
-  readonly input: { readonly isOutputFull: boolean; readonly isPostponed: boolean };
+  readonly input: {
+    readonly isOutputFull: boolean;
+    readonly isPostponed: boolean;
+    readonly runs: number;
+    run(): void;
+    isGateOpen(): boolean;
+  };
   readonly reads: { stallsWrite(): boolean };
   readonly forecast: { stalls(spec: CommandSpec, args: Args): boolean };
   readonly runner: { stalls(spec: CommandSpec | undefined): boolean; awaitsCounts(): boolean };
@@ -24,7 +31,11 @@ export interface GatedSession extends SessionView {
  * Reason to wait. `stalls` may be asked again about the same command at any time, and must then begin nothing anew.
  * Before the stage `accepted` the command may be unknown, or not decoded yet.
  */
-export type GateDeclaration = { readonly name: string } & (
+export type GateDeclaration = {
+  readonly name: string;
+  /** True if the gate may open some time before the wake, which an event that is sure to come brings. */
+  readonly wakesLate?: true;
+} & (
   | {
       readonly stage: 'input' | 'arrived' | 'refused';
       readonly stalls: (session: GatedSession, spec: CommandSpec | undefined) => boolean;
@@ -37,13 +48,13 @@ export type GateDeclaration = { readonly name: string } & (
     }
 );
 
-export type GateHost = Pick<ServerHost, 'access' | 'accounts' | 'checks' | 'engine' | 'memory' | 'pause' | 'sessions'>;
+export type GateHost = Pick<ServerHost, 'access' | 'accounts' | 'checks' | 'engine' | 'memory' | 'pause' | 'writers'>;
 
 const isExec = (spec: CommandSpec): boolean => spec.name === 'exec';
 
 export const gateList = (server: GateHost): readonly GateDeclaration[] => [
   { name: 'command', stage: 'input', stalls: (session) => session.isDeferred },
-  { name: 'output', stage: 'input', stalls: (session) => session.input.isOutputFull },
+  { name: 'output', stage: 'input', wakesLate: true, stalls: (session) => session.input.isOutputFull },
   { name: 'turn', stage: 'input', stalls: (session) => session.input.isPostponed },
   { name: 'replies', stage: 'arrived', stalls: (session, spec) => session.order.isFull || session.runner.stalls(spec) },
   { name: 'users', stage: 'refused', stalls: (session) => session.usersRefresh?.isOver === false },
@@ -89,11 +100,23 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
     stalls: (session) => !session.order.idle,
   },
   { name: 'reads', stage: 'write', stalls: (session) => session.reads.stallsWrite() },
-  { name: 'reply-size', stage: 'write', stalls: (session, spec, args) => session.forecast.stalls(spec, args) },
+  {
+    name: 'reply-size',
+    stage: 'write',
+    wakesLate: true,
+    stalls: (session, spec, args) => session.forecast.stalls(spec, args),
+  },
   {
     name: 'log',
     stage: 'write',
-    stalls: ({ id, order }) => server.sessions.stalledWriters.stalls(server.engine, id, order.pendingWrites),
+    stalls: (session, spec, args) =>
+      server.writers.stalls(session, isExec(spec) ? session.transaction.bytes : sizeOf(args)),
   },
-  { name: 'try', stage: 'try', stalls: (session, spec, args) => session.tries?.stalls(spec, args) === true },
+  { name: 'pipeline', stage: 'write', wakesLate: true, stalls: (session) => server.writers.isTooFarAhead(session) },
+  {
+    name: 'try',
+    stage: 'try',
+    wakesLate: true,
+    stalls: (session, spec, args) => session.tries?.stalls(spec, args) === true,
+  },
 ];

@@ -43,6 +43,8 @@ export class SessionInput {
   /** Bytes of replies that this run over the input may write before the client must read. */
   #outputRoom = 0;
   #isRunning = false;
+  /** Number of runs over the input so far. */
+  runs = 0;
   #isSocketPaused = false;
 
   constructor(session: InputSession, server: Host, dispatcher: Dispatcher, timer: RequestTimer) {
@@ -58,7 +60,8 @@ export class SessionInput {
     // A step of a move wraps values of the largest size in one argument.
     decoder.bulkBytesMax = isLink ? RECORD_BYTES_MAX : this.#server.engine.machine.settings['proto-max-bulk-len'];
     decoder.feed(chunk);
-    this.#postponeIfDue(nowMs);
+    // More input must not cost a held command its place at its gate.
+    if (this.#heldCommand === undefined) this.#postponeIfDue(nowMs);
     this.run();
   }
 
@@ -81,6 +84,7 @@ export class SessionInput {
     if (this.#isRunning || session.closing) return;
     const { decoder, traffic } = session;
     this.#isRunning = true;
+    this.runs++;
     session.reads.resume();
     session.reads.requireAdmission();
     decoder.authenticated = session.authenticated || this.#server.accounts.isOpen;
@@ -148,6 +152,18 @@ export class SessionInput {
       gate?.queue.add(this.#session);
     }
     this.gate = gate;
+  }
+
+  /** Returns true if the session's gate would let it pass now, so that it should have been woken. */
+  isGateOpen(): boolean {
+    const { gate } = this;
+    const session = this.#session;
+    if (gate === undefined || gate.wakesLate || !runsCommands(session.state, session)) return false;
+    const bytes = this.#heldCommand;
+    if (bytes === undefined) return !gate.stalls(session, undefined, this.#args);
+    const args = new Args();
+    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a held command must parse again');
+    return !this.#dispatcher.stallsAt(gate, args);
   }
 
   /** Leaves the gate. Call it when the session has closed. */

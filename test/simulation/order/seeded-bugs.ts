@@ -40,6 +40,16 @@ export const ORDER_BUGS: readonly SeededBug[] = [
     'const before',
   ),
   bug('a read ticket outlasts a command that blocks', STALE, READS, 'outdate(): void {', 'outdate(): void { return;'),
+  {
+    ...bug(
+      'a session is not woken when it has caught up',
+      ['wake'],
+      CATCH_UP,
+      'this.#waits.delete(wait);\n      session.progressed();',
+      'this.#waits.delete(wait);',
+    ),
+    options: { ...CALM, chaosMs: 5000 },
+  },
   bug('no command catches up', OVERTAKEN, CATCH_UP, 'if (engine.reads.admit(LINEARIZABLE)) return', 'return'),
   bug(
     'a catch-up covers all later bytes',
