@@ -29,6 +29,7 @@ const EXEMPT: Readonly<Record<string, readonly string[]>> = {
     'test/cli/second-copy.test.ts',
     'test/e2e/lib/measured-server.ts',
     'test/e2e/lib/node-process.ts',
+    'test/e2e/lib/process-status.ts',
     'test/lib/needs.ts',
   ],
   'needs O_DIRECT': ['test/e2e/lib/as-macos.ts', 'test/lib/needs.ts', 'test/lib/temp-root.ts'],
