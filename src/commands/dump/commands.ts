@@ -157,7 +157,7 @@ export const dumpCommands: readonly CommandSpec[] = [
     keyFlags: ['OW', 'update'],
     categories: ['keyspace', 'dangerous'],
     summary: "Makes a key of what DUMP gave, Redis's too",
-    grows: restoring,
+    grows: (gauge) => (gauge.find(1) === 0 || hasKeyword(gauge.args, 4, 'REPLACE') ? restoring(gauge) : 0),
     propagates: asRestore,
     events: restoreEvents,
     handler: handleRestore,

@@ -16,8 +16,8 @@ import { RdbOutput } from '../../store/rdb/output.ts';
 import { endPayload, FOOTER_BYTES, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { RdbHash } from '../hash/hashes.ts';
 
-const Compact = { packed: 29, oneByOne: 31 } as const;
-const FIELDS_PACKED = 0;
+export const Compact = { packed: 29, oneByOne: 31 } as const;
+export const FIELDS_PACKED = 0;
 
 /** Cursor over fields or values. A span is valid until the next is read. */
 interface Strings {

@@ -6,14 +6,16 @@ import { isValkeyVersion, LZF_RATIO_MAX, Opcode, RDB_HEADER_BYTES, RdbType } fro
 import { EndOfInput, RdbInput } from '../../store/rdb/input.ts';
 import { FOOTER_BYTES, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { OLDER_PARTS, type RdbPart, SNAPSHOT_PARTS, ValueWalk } from '../../store/rdb/walk.ts';
+import { Steps } from '../common/visits.ts';
 import type { Gauge } from '../growth/gauge.ts';
 import { allocated, ELEMENT_BYTES, KEY_BYTES } from '../growth/sizes.ts';
 import { Tally } from '../growth/values.ts';
 import { VALKEY_DATED } from '../hash/dated.ts';
-import { TEMPLATE_TYPES } from '../hash/templates.ts';
+import { RdbHash } from '../hash/hashes.ts';
 import { blocksBytes } from '../list/growth.ts';
 import { RdbList } from '../list/lists.ts';
 import { RdbZset } from '../zset/zsets.ts';
+import { Compact, FIELDS_PACKED } from './compact-hash.ts';
 
 /** RDB types that pack the elements of a hash, set or sorted set into strings, with the fewest bytes of an element. */
 const PACKED_ELEMENT_BYTES: Readonly<Record<number, number>> = {
@@ -26,8 +28,6 @@ const PACKED_ELEMENT_BYTES: Readonly<Record<number, number>> = {
   20: 2,
   23: 6,
   25: 6,
-  29: 4,
-  31: 2,
 };
 const LIST_TYPES: readonly number[] = Object.values(RdbList);
 /** Most memory for a byte whose meaning is unknown: it may unpack to many tiny elements. */
@@ -80,20 +80,23 @@ class Survey {
     this.#earlierBytes += KEY_BYTES + allocated(this.input.passString());
   }
 
-  /** Goes through a value behind its type. Returns false for an unknown type, at which a reader ends too. */
+  /** Goes through a value behind its type. Returns false for an unknown one, and for a hash that needs a file's template. */
   value(type: number): boolean {
     this.#earlierBytes += this.#lastBytes;
     this.tally = new Tally();
     this.#type = type;
     const { keyspace } = this.#gauge;
+    const isCompact = type === Compact.packed || type === Compact.oneByOne;
+    const read = isCompact ? RdbHash.elements : type;
     this.definition = undefined;
     this.definition =
-      type === RdbType.module ? this.#module() : keyspace.types.find((each) => each.rdbTypes.includes(type));
+      type === RdbType.module ? this.#module() : keyspace.types.find(({ rdbTypes }) => rdbTypes.includes(read));
+    const parts = type === RdbType.module ? (['module'] as const) : partsOf(type);
     if (this.definition === undefined) return false;
-    if (type === RdbType.string) this.#string();
+    if (isCompact) this.#compactHash();
     else if (type === RdbZset.ascii) this.#scoresAsText();
-    else if (TEMPLATE_TYPES.includes(type)) this.#compactHash();
-    else this.#parts(type === RdbType.module ? ['module'] : partsOf(type)!);
+    else if (parts !== undefined) this.#parts(parts);
+    else return false;
     return true;
   }
 
@@ -122,10 +125,15 @@ class Survey {
     }
   }
 
-  /** Counts all strings behind the head (compact-hash.ts). */
+  /** Counts the fields, which may be packed, and all strings behind them (compact-hash.ts). */
   #compactHash(): void {
-    if (this.input.byte() !== 0) this.input.length();
-    while (this.input.left > 0) this.#string();
+    const { input, tally } = this;
+    const isPacked = input.byte() === FIELDS_PACKED;
+    if (isPacked) this.#string();
+    // Names and values may be packed integers, whose texts are longer.
+    const fields = isPacked ? tally.textBytes / 2 : Math.min(input.length(), input.left);
+    this.#earlierBytes += fields * ELEMENT_BYTES;
+    while (input.left > 0) this.#string();
   }
 }
 
@@ -142,6 +150,7 @@ export function restoring(gauge: Gauge): number {
   });
   const bytes = known + unknownBytes * UNKNOWN_BYTE_BYTES;
   const { definition, tally } = survey;
+  gauge.visit((tally.strings + tally.numbers) * Steps.lookup);
   gauge.borrow(bytes + tally.textBytes);
   return bytes + ((definition && gauge.indexesOf()?.ofBytes(gauge, definition.type, 1, tally.textBytes)) ?? 0);
 }

@@ -1,5 +1,6 @@
 // Bounds on stored unions, intersections and differences, of sets and of sorted sets.
 import { type Handle, ValueType } from '../../store/keyspace/types.ts';
+import { lookupSteps, searchSteps } from '../common/visits.ts';
 import { setsOf } from '../set/values.ts';
 import { openSource } from '../zset/sources.ts';
 import { zsetsOf } from '../zset/values.ts';
@@ -50,6 +51,7 @@ export function resultOf(gauge: Gauge, operation: 'union' | 'inter' | 'diff', fr
     for (other.seek(0); other.valid; other.next()) {
       other.load();
       const { memberBytes, memberStart, memberEnd } = other;
+      gauge.visit(lookupSteps(memberEnd - memberStart) + searchSteps(gauge, base));
       if (Number.isNaN(own.scoreOf(memberBytes, memberStart, memberEnd))) members.add(memberEnd - memberStart);
     }
   }

@@ -3,7 +3,8 @@
 // What must hold:
 // - A bound follows from the machine's state and the arguments alone: never from allocated sizes, the shape of a tree,
 //   or the tier. Every node must refuse the same records.
-// - A bound changes nothing, not even an access clock, and costs no more than its command.
+// - A bound changes nothing, not even an access clock, and costs no more than its command. It reports what it goes
+//   through by `visit`, since a command that then fails, or is refused, pays for none of that.
 // - A bound takes any arguments of the right arity. A call that will fail may have any bound.
 // - Nothing is credited for what a write overwrites: a snapshot may still hold that.
 import { must } from '../../base/assert.ts';
@@ -43,6 +44,11 @@ export interface IndexBounds {
 /** Deepest nesting of writes that nodes send: a step has parts, and a part is a command. */
 const DEPTH_MAX = 2;
 
+/** Bound that no node has room for. Larger ones are cut to it, so that sums of bounds stay exact. */
+export const UNBOUNDED_BYTES = 2 ** 40;
+/** Steps (common/visits.ts) of all bounds of one record, about five seconds. Later writes of it count as unbounded. */
+const RECORD_STEPS_MAX = 250_000_000;
+
 export class Gauge {
   /** State and arguments of the write that is being measured. */
   keyspace!: Scene['keyspace'];
@@ -56,6 +62,10 @@ export class Gauge {
    * built before it is stored, or the old form of a value that is copied.
    */
   workingBytes = 0;
+  /** Only tests change this. */
+  stepsMax = RECORD_STEPS_MAX;
+  #recordNumber = -1;
+  #steps = 0;
   #scene!: Scene;
   #depth = 0;
 
@@ -63,6 +73,10 @@ export class Gauge {
   measure({ grows }: { readonly grows: Growth | undefined }, scene: Scene, args: Args): number {
     this.workingBytes = 0;
     if (typeof grows !== 'function') return grows === 'carried' ? carriedBytes(args) : 0;
+    const { recordNumber } = scene.keyspace;
+    if (recordNumber !== this.#recordNumber) this.#steps = 0;
+    this.#recordNumber = recordNumber;
+    if (this.#steps > this.stepsMax) return UNBOUNDED_BYTES;
     this.#scene = scene;
     this.keyspace = scene.keyspace;
     this.settings = scene.settings;
@@ -70,7 +84,7 @@ export class Gauge {
     this.old = scene.old;
     this.overMs = scene.overMs;
     this.args = args;
-    return carriedBytes(args) + Math.ceil(grows(this));
+    return Math.min(carriedBytes(args) + Math.ceil(grows(this)), UNBOUNDED_BYTES);
   }
 
   /** Returns the bound of a write that the measured one runs on a hidden database, where no deadline counts. */
@@ -88,8 +102,10 @@ export class Gauge {
     const { keyspace, old, parts, scripting, settings } = this.#scene;
     const inner = new Gauge();
     inner.#depth = this.#depth + 1;
+    inner.stepsMax = this.stepsMax - this.#steps;
     const bytes = inner.measure({ grows }, { keyspace, old, parts, scripting, settings, db, overMs: 0 }, args);
     this.workingBytes = Math.max(this.workingBytes, inner.workingBytes);
+    this.#steps += inner.#steps;
     return bytes;
   }
 
@@ -119,11 +135,11 @@ export class Gauge {
 
   /** Adds to `workingBytes`. */
   borrow(bytes: number): void {
-    this.workingBytes += Math.ceil(bytes);
+    this.workingBytes = Math.min(this.workingBytes + Math.ceil(bytes), UNBOUNDED_BYTES);
   }
 
-  /** Stands in for CommandContext.visit, in code that bounds share with handlers. A script does not pay for a bound. */
-  visit(): void {
-    // Nothing is counted.
+  /** Counts steps of the bound's own work. */
+  visit(steps: number): void {
+    this.#steps += steps;
   }
 }

@@ -2,6 +2,7 @@
 import { ValueType, type Handle } from '../../store/keyspace/types.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
 import type { Footprint, ValueOutput } from '../../store/keyspace/value-type.ts';
+import { Steps } from '../common/visits.ts';
 import type { Gauge } from './gauge.ts';
 import { allocated, carriedBytes, elementsBytes, roundingBytes, SPLIT_BYTES, tableGainBytes } from './sizes.ts';
 
@@ -68,12 +69,14 @@ export class Tally implements ValueOutput {
 }
 
 /** Returns the most memory that a copy of the key's value takes. Goes through all elements. */
-export function copyBytes({ keyspace }: Gauge, key: Handle): number {
+export function copyBytes(gauge: Gauge, key: Handle): number {
+  const { keyspace } = gauge;
   const length = keyspace.packedLength(key);
   if (length !== undefined) return allocated(length);
   const tally = new Tally();
   const values = keyspace.values(keyspace.type(key));
   for (let at = values.write(key, 0, tally); at !== 0;) at = values.write(key, at, tally);
+  gauge.visit((tally.strings + tally.numbers) * Steps.element);
   return tally.bytesFor(keyspace.definition(key).footprint);
 }
 
@@ -135,6 +138,7 @@ export class Members {
   /** Returns the result's memory. A small result is copied from a table or tree into a packed value. */
   storedBytes(gauge: Gauge, memberBytes: number): number {
     if (this.count === 0) return 0;
+    gauge.visit(this.count * Steps.element);
     const bytes = ROOTED_BYTES + elementsBytes(this.count, this.textBytes, memberBytes);
     gauge.borrow(Math.min(bytes, PACKED_BYTES_MAX));
     return bytes;

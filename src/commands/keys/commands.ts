@@ -13,7 +13,7 @@ import { copyBytes, indexedBytes } from '../growth/values.ts';
 import { allKeysAreAbsent } from '../no-change.ts';
 import { ALL_KEYS, family, ONE_KEY, type CommandSpec } from '../spec.ts';
 
-function sameArguments({ args }: CommandContext, i: number, j: number): boolean {
+function sameArguments({ args }: Pick<CommandContext, 'args'>, i: number, j: number): boolean {
   return compareBytes(args.bytes, args.start(i), args.end(i), args.bytes, args.start(j), args.end(j)) === 0;
 }
 
@@ -98,40 +98,47 @@ const asCopy: Propagation = (effects, running) => {
   effects.writeArgs(undefined, running.args, Audience.holdfast | (redisCopies ? Audience.redis : 0));
 };
 
-function databaseIn(gauge: Gauge, i: number): Database {
-  const db = databaseAt(gauge, i);
-  return typeof db === 'string' ? gauge.db : db;
+/** Returns errors as text. */
+function parseCopy(
+  context: Pick<CommandContext, 'args' | 'db' | 'keyspace'>,
+): { target: Database; replaces: boolean } | string {
+  const { args, db } = context;
+  let [target, replaces] = [db, false];
+  for (let i = 3; i < args.count; i++) {
+    if (args.is(i, 'REPLACE')) replaces = true;
+    else if (args.is(i, 'DB') && i + 1 < args.count) {
+      const chosen = databaseAt(context, ++i);
+      if (typeof chosen === 'string') return chosen;
+      target = chosen;
+    } else return Errors.syntax;
+  }
+  return target === db && sameArguments(context, 1, 2) ? Errors.sameObject : { target, replaces };
 }
 
 function copyGrowth(gauge: Gauge): number {
-  const key = gauge.find(1);
-  if (key === 0) return 0;
-  let { db } = gauge;
-  for (let i = 3; i + 1 < gauge.args.count; i++) if (gauge.args.is(i, 'DB')) db = databaseIn(gauge, ++i);
-  return copyBytes(gauge, key) + indexedBytes(gauge, 2, key, db);
+  const [options, key] = [parseCopy(gauge), gauge.find(1)];
+  if (typeof options === 'string' || key === 0) return 0;
+  if (!options.replaces && gauge.find(2, options.target) !== 0) return 0;
+  return copyBytes(gauge, key) + indexedBytes(gauge, 2, key, options.target);
 }
 
 const renameGrowth = (gauge: Gauge): number => indexedBytes(gauge, 2, gauge.find(1));
-const moveGrowth = (gauge: Gauge): number => indexedBytes(gauge, 1, gauge.find(1), databaseIn(gauge, 2));
+
+function moveGrowth(gauge: Gauge): number {
+  const target = databaseAt(gauge, 2);
+  return typeof target === 'string' ? 0 : indexedBytes(gauge, 1, gauge.find(1), target);
+}
 
 function handleCopy(context: CommandContext): void {
   const { args, reply, db } = context;
-  let target = db;
-  let replace = false;
-  for (let i = 3; i < args.count; i++) {
-    if (args.is(i, 'REPLACE')) replace = true;
-    else if (args.is(i, 'DB') && i + 1 < args.count) {
-      const chosen = databaseAt(context, ++i);
-      if (typeof chosen === 'string') return reply.error(chosen);
-      target = chosen;
-    } else return reply.error(Errors.syntax);
-  }
-  if (target === db && sameArguments(context, 1, 2)) return reply.error(Errors.sameObject);
+  const options = parseCopy(context);
+  if (typeof options === 'string') return reply.error(options);
+  const { target, replaces } = options;
   const key = context.lookupWriteCounted(1);
   if (key === 0) return reply.integer(0);
   const old = context.lookupWrite(2, target);
   if (old !== 0) {
-    if (!replace) return reply.integer(0);
+    if (!replaces) return reply.integer(0);
     context.visit((context.keyspace.packedLength(old) ?? 0) * Steps.digestedByte);
     target.remove(old);
   }

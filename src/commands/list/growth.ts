@@ -45,7 +45,8 @@ export function replacing(gauge: Gauge): number {
 export function inserting(gauge: Gauge): number {
   const { args, keyspace } = gauge;
   const key = gauge.findOf(ValueType.list, 1);
-  if (key === 0) return 0;
+  // The command then searches as far, and pays for it, unless its syntax is wrong.
+  if (key === 0 || !(args.is(2, 'BEFORE') || args.is(2, 'AFTER'))) return 0;
   const blockBytes = allocated(listsOf(keyspace).blockBytesWith(key, args.bytes, args.start(3), args.end(3)));
   gauge.borrow(blockBytes);
   return blockBytes + pushing(gauge);

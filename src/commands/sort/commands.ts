@@ -11,7 +11,7 @@ import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
-import type { Gauge } from '../growth/gauge.ts';
+import { type Gauge, UNBOUNDED_BYTES } from '../growth/gauge.ts';
 import { listBytes } from '../list/growth.ts';
 import { ELEMENT_BYTES_MAX } from '../list/reader.ts';
 import { blockFill, elementTooLong, listsOf } from '../list/values.ts';
@@ -123,7 +123,7 @@ function walk(
 }
 
 /** Copies the elements that `walk` visits. */
-function gather(context: CommandContext, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
+function gather(context: KeyReader, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
   const texts = new Texts();
   walk(context.keyspace, key, from, to, isBackwards, ({ bytes, start, end }) => {
     context.visit(Steps.lookup + (end - start) * Steps.copiedByte);
@@ -281,8 +281,8 @@ function store(
   reply.integer(result.count);
 }
 
-/** Most values of GET patterns that a bound looks up. A result with more counts as too large for any node. */
-const GAUGED_VALUES_MAX = 2 ** 27;
+/** Most values of GET patterns that a bound looks up, which takes seconds. */
+const GAUGED_VALUES_MAX = 2 ** 25;
 /** Working memory: Texts takes up to three times its bytes while it doubles, and an order has two arrays. */
 const TEXTS_FACTOR = 3;
 const SORTED_ELEMENT_BYTES = 64;
@@ -306,21 +306,28 @@ function storeGrowth(gauge: Gauge): number {
   const { from, to } = rangeOf(query, size);
   const isWhole = query.isSorted || keyspace.type(key) === ValueType.set;
   const walked = isWhole ? size : to - from;
-  if ((to - from) * gets.count > GAUGED_VALUES_MAX) return Number.MAX_SAFE_INTEGER / 2;
+  if (from < to && walked * gets.count > GAUGED_VALUES_MAX) return UNBOUNDED_BYTES;
+  gauge.visit(walked * Steps.element);
   const reader = readerOf(gauge);
   const lengthFor = (pattern: Pattern, element: ByteSpan): number => {
+    gauge.visit(lookupSteps(element.end - element.start));
     const value = pattern.valueFor(reader, element);
     return value === undefined ? 0 : value.end - value.start;
   };
   let [copiedBytes, allBytes, longestRowBytes] = [0, 0, 0];
-  walk(keyspace, key, isWhole ? 0 : from, isWhole ? size : to, !isWhole && isDescending, (element) => {
+  const add = (element: ByteSpan): void => {
     const length = element.end - element.start;
     let rowBytes = gets.count === 0 ? length : 0;
     for (let i = 0; i < gets.count && from < to; i++) rowBytes += lengthFor(gets.at(i), element);
     copiedBytes += length + (isAlpha && by !== undefined ? lengthFor(by, element) : 0);
     allBytes += rowBytes;
     longestRowBytes = Math.max(longestRowBytes, rowBytes);
-  });
+  };
+  const [first, end, isBackwards] = isWhole ? [0, size, false] : [from, to, isDescending];
+  // A pattern drops the copies of cold values, so it may not run during a walk through one.
+  const elements = keyspace.isCold(key) ? gather(reader, key, first, end, isBackwards) : undefined;
+  if (elements === undefined) walk(keyspace, key, first, end, isBackwards, add);
+  else for (let i = 0; i < elements.count; i++) add(elements.at(i));
   const [count, textBytes] = [(to - from) * Math.max(1, gets.count), Math.min(allBytes, (to - from) * longestRowBytes)];
   gauge.borrow(TEXTS_FACTOR * (copiedBytes + textBytes) + (walked + count) * SORTED_ELEMENT_BYTES);
   return listBytes(count, textBytes, settings['list-max-listpack-size']);

@@ -1,6 +1,7 @@
 // Bounds on the growth of streams.
 import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
+import { Steps } from '../common/visits.ts';
 import type { Gauge } from '../growth/gauge.ts';
 import { allocated, roundingBytes, SPLIT_BYTES } from '../growth/sizes.ts';
 import { findGroup, type OpenGroup } from './groups.ts';
@@ -55,12 +56,13 @@ export function claimingIdle(gauge: Gauge): number {
 const start = newId();
 
 /** Counts the entries that the group has not been given, up to `max`. */
-function undelivered({ at, key, own, streams }: OpenGroup, max: number): number {
+function undelivered(gauge: Gauge, { at, key, own, streams }: OpenGroup, max: number): number {
   if (max <= TRUSTED_COUNT_MAX) return max;
   copyId(own, at + GROUP_LAST_ID, start, 0);
   if (!increment(start)) return 0;
   let count = 0;
   for (const cursor = streams.seek(key, start, false); cursor.valid && count < max; cursor.next()) count++;
+  gauge.visit(Steps.entrySearch + count * Steps.element);
   return count;
 }
 
@@ -71,7 +73,7 @@ function givenBy(gauge: Gauge, group: OpenGroup, i: number, max: number, claims:
   // Only the highest id, which has 41 characters, also means new entries.
   const isNew = args.is(i, '>');
   if (!isNew && args.length(i) < 41) return moved;
-  return Math.min(max, (claims || !isNew ? moved : 0) + (isPending ? undelivered(group, max) : 0));
+  return Math.min(max, (claims || !isNew ? moved : 0) + (isPending ? undelivered(gauge, group, max) : 0));
 }
 
 /** Bounds XREADGROUP. Each of its streams may get the consumer. */

@@ -318,7 +318,7 @@ export class KeyTable {
   /** Returns the number of a value's elements; for a packed one less than twice that. Reads no cold value. */
   countBound(h: Handle): number {
     const { records } = this.internals;
-    return records.kind(h) === undefined ? 2 ** this.sizes.binOf(h) - 1 : records.rootCount(h);
+    return records.kind(h) === undefined ? (1 << this.sizes.binOf(h)) - 1 : records.rootCount(h);
   }
 
   /** Sets the length of the packed value, during a change, and gives back much spare room. */

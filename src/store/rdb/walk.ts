@@ -77,6 +77,7 @@ export const SNAPSHOT_PARTS: Readonly<Record<number, readonly RdbPart[]>> = {
 
 /** Layouts of the other types that are read. Scores as text (3) and compact hashes have none that RdbPart can state. */
 export const OLDER_PARTS: Readonly<Record<number, readonly RdbPart[]>> = {
+  0: ['string'],
   1: [['string']],
   9: ['string'],
   10: ['string'],

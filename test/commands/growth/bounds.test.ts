@@ -3,19 +3,22 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { payloadOf } from '../../../src/commands/dump/payload.ts';
-import type { Growth } from '../../../src/commands/growth/gauge.ts';
+import { type Growth, UNBOUNDED_BYTES } from '../../../src/commands/growth/gauge.ts';
 import { ENTRY_SLACK_BYTES } from '../../../src/commands/growth/sizes.ts';
+import { TEMPLATE_TYPES } from '../../../src/commands/hash/templates.ts';
 import { CommandTable } from '../../../src/commands/table.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { ValueType } from '../../../src/store/keyspace/types.ts';
+import { sealed } from '../../lib/payloads.ts';
 import { freshSeed } from '../../lib/seeds.ts';
 import { RARE, WRITES } from '../../snapshots/any-command.ts';
 import { FAMILIES, LIMITS, misused, widened } from '../../snapshots/histories/odd-calls.ts';
 import { namesOf } from '../../snapshots/twins.ts';
 import { argsOf, described, GaugedMachines } from './gauged-machines.ts';
 import { type GrowingCase, growingCases } from './growing-calls.ts';
-import { filler, hash, set, sizeFor, times, VALUES, zset } from './values.ts';
+import { filler, hash, PAYLOADS, set, sizeFor, times, VALUES, zset } from './values.ts';
 
+const VALKEY_VERSION = 80;
 const SCALE_BYTES = Number(process.env['GROWTH_BYTES'] ?? 128 * KiB);
 const ROUNDS = Number(process.env['GROWTH_ROUNDS'] ?? 1);
 const { table } = DEFINITION;
@@ -34,8 +37,14 @@ const LOOSE: ReadonlyArray<readonly [pattern: RegExp, reason: string]> = [
   [/^B?(LMOVE|RPOPLPUSH) /, 'the block that the element leaves may keep its size'],
   [/^JSON\.MSET \S+ \$ /, 'a path on a document that the same call has changed may find any number of places'],
   [/^JSON\.SET .* FPHA /, 'rounding may make any number long'],
+  [/^COPY .* after XADD \S+ IDMP /, 'a receipt counts like the name of a group'],
   [/^HOLDFAST PART \S+ \S+ 0 FT/, 'folding may lengthen a text'],
 ];
+
+/** The cases are dealt to several tests, so that none takes long on a busy machine. */
+const SHARES = [0, 1, 2, 3];
+const shareOf = (share: number, cases: Generator<GrowingCase>): Iterable<GrowingCase> =>
+  cases.filter((_, i) => i % SHARES.length === share);
 
 function newMachines(...parameters: ConstructorParameters<typeof GaugedMachines>): GaugedMachines {
   const machines = new GaugedMachines(...parameters);
@@ -65,12 +74,12 @@ test('every write with a bound of its own has a growing case', () => {
 });
 
 describe.each(times(ROUNDS, () => [freshSeed()]))('with the seed %i', (seed) => {
-  test('growing calls stay within their bounds, and come near them', () => {
+  test.each(SHARES)('growing calls stay within their bounds, and come near them (share %i)', (share) => {
     const machines = newMachines();
     const loose: string[] = [];
-    for (const each of growingCases(new Prng(seed), SCALE_BYTES)) {
+    for (const each of shareOf(share, growingCases(new Prng(seed), SCALE_BYTES))) {
       const { boundBytes, grownBytes } = runCase(machines, each);
-      const call = described(each.call);
+      const call = `${described(each.call)} after ${described(each.setup.at(-1) ?? [])}`;
       const fixedBytes = 300 * each.call.length + PIECES_BYTES + (UNPACKING.test(call) ? UNPACKING_BYTES : 0);
       if (boundBytes > LOOSE_FACTOR * grownBytes + fixedBytes && !LOOSE.some(([pattern]) => pattern.test(call)))
         loose.push(`${call}: grows by ${grownBytes}, and the bound is ${boundBytes}`);
@@ -78,10 +87,10 @@ describe.each(times(ROUNDS, () => [freshSeed()]))('with the seed %i', (seed) => 
     expect([...machines.faults, ...loose]).toEqual([]);
   });
 
-  test('growing calls stay within their bounds under other limits of the packed forms', () => {
-    const random = new Prng(seed);
+  test.each(SHARES)('growing calls stay within their bounds under other limits (share %i)', (share) => {
+    const random = new Prng(seed, share);
     const machines = newMachines(anyLimits(random));
-    for (const each of growingCases(random, SCALE_BYTES / 8)) runCase(machines, each);
+    for (const each of shareOf(share, growingCases(random, SCALE_BYTES / 8))) runCase(machines, each);
     expect(machines.faults).toEqual([]);
   });
 
@@ -148,6 +157,7 @@ test('a bound follows the result and not the inputs', () => {
   for (const call of [...set('large', size), ...set('small', { ...size, count: 3 }), ...zset('ranked', size)])
     machines.run(call);
   for (const call of [
+    ['COPY', 'large', 'small'],
     ['SINTERSTORE', 'to', 'large', 'small'],
     ['ZINTERSTORE', 'to', 2, 'ranked', 'missing'],
     ['SDIFFSTORE', 'to', 'small', 'large'],
@@ -157,6 +167,34 @@ test('a bound follows the result and not the inputs', () => {
     expect(machines.measure(call)[0], described(call)).toBeLessThan(8 * KiB);
   const [oneBytes] = machines.measure(['SUNIONSTORE', 'to', 'large']);
   expect(machines.measure(['SUNIONSTORE', 'to', ...times(20, () => ['large'])])[0]).toBeLessThan(1.1 * oneBytes);
+});
+
+test('the bounds of one record stop working once they have used their steps', () => {
+  const machines = newMachines();
+  for (const call of set('large', { count: 2000, length: 1 })) machines.run(call);
+  machines.gauge.stepsMax = 20_000;
+  machines.run(['SET', 'next', 'record']);
+  const bounds = times(10, () => [machines.measure(['COPY', 'large', 'to'])[0]]);
+  expect([bounds[0]! < MiB, bounds.at(-1)]).toEqual([true, UNBOUNDED_BYTES]);
+  machines.run(['SET', 'next', 'record']);
+  expect(machines.measure(['COPY', 'large', 'to'])[0]).toBe(bounds[0]);
+});
+
+test('RESTORE has a bound for each type that a payload may have', () => {
+  const machines = newMachines();
+  // Read as one string or as a list of one, these bytes have a long compressed string in them.
+  const compressed = PAYLOADS['string']!(MiB).subarray(1, -10).toString('latin1');
+  const heads = ['', '\x01', '\x01\x02', '\x00'.repeat(8), `${'\x00'.repeat(8)}\x01\x00`];
+  for (const { name, rdbTypes } of DEFINITION.types)
+    for (const type of rdbTypes.filter((each) => !TEMPLATE_TYPES.includes(each))) {
+      const version = type > 0xff ? VALKEY_VERSION : 12;
+      const payloads = heads.map((head) => sealed(String.fromCharCode(type & 0xff) + head + compressed, version));
+      const bounds = payloads.map((payload) => machines.measure(['RESTORE', 'k', 0, payload])[0]);
+      expect(
+        bounds.some((bytes) => bytes >= MiB),
+        `${name} of type ${type}`,
+      ).toBe(true);
+    }
 });
 
 test('one entry gives many strings no more spare room than its ration', () => {

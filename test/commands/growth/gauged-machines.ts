@@ -63,9 +63,9 @@ export class GaugedMachines {
   timeMs = 1_000_000;
   /** Descriptions of the bounds that were wrong. */
   readonly faults: string[] = [];
+  readonly gauge = new Gauge();
   readonly #machines: Machine[];
   readonly #memory = new PeakMemory();
-  readonly #gauge = new Gauge();
 
   constructor(
     settings: Parameters<typeof makeBootstrapEntry>[0]['settings'] = [],
@@ -105,9 +105,9 @@ export class GaugedMachines {
     const args = argsOf(call);
     const scene = { keyspace, old, parts, scripting, settings, db: keyspace.database(0), overMs: this.timeMs };
     const before = traceOf(machine);
-    const bytes = this.#gauge.measure(table.lookup(args)!, scene, args);
+    const bytes = this.gauge.measure(table.lookup(args)!, scene, args);
     if (traceOf(machine) !== before) this.faults.push(`${described(call)}: its bound has changed the machine`);
-    return [bytes, this.#gauge.workingBytes];
+    return [bytes, this.gauge.workingBytes];
   }
 
   /** Applies a write in database 0, and notes the faults of its bound. Undefined: the gate would refuse the call. */

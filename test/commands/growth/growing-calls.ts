@@ -195,6 +195,11 @@ const KEYS: Readonly<Record<string, readonly Maker[]>> = {
   move: [(s) => [...hash(s.a, s.size), ['MOVE', s.a, '1']]],
   restore: Object.values(PAYLOADS).map((payload) => (s) => [['RESTORE', s.to, '0', payload(s.bytes)]]),
   sort: [list, set, zset].flatMap((build): Maker[] => [
+    (s) => [
+      ['MSET', ...times(100, (i) => [`${s.b}m${i}`, filler((s.bytes * i) / 2500)])],
+      ...build(s.a, { count: 100, length: 1 }),
+      ['SORT', s.a, 'BY', `${s.b}*`, 'ALPHA', 'DESC', 'LIMIT', '0', '20', 'GET', `${s.b}*`, 'GET', '#', 'STORE', s.to],
+    ],
     (s) => [...build(s.a, s.size), ['SORT', s.a, 'ALPHA', 'STORE', s.to]],
     (s) => [...build(s.a, s.size), ['SORT', s.a, 'BY', 'nosort', 'DESC', 'LIMIT', '1', '5', 'GET', '#', 'STORE', s.to]],
     (s) => [

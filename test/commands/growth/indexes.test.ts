@@ -116,8 +116,8 @@ const onEmptyDocument =
 const WAYS: Readonly<Record<string, readonly Way[]>> = {
   hset: [(random, key) => ['HSET', key, ...fields(random)]],
   hsetex: [(random, key) => ['HSETEX', key, 'EX', 1000, 'FIELDS', 4, ...fields(random)]],
-  'json.set': [
-    (random, key) => ['JSON.SET', key, '$', document(random)],
+  'json.set': [(random, key) => ['JSON.SET', key, '$', document(random)]],
+  'json.set at many places': [
     onEmptyDocument((random, key) => ['JSON.SET', key, '$..t', `"${words(random).join(' ')}"`]),
   ],
   'json.mset': [(random, key) => ['JSON.MSET', 'other', '$', '1', key, '.', document(random)]],
@@ -148,8 +148,9 @@ test.each(Object.entries(WAYS))('the bound of %s covers the indexes', (name, way
     const { boundBytes, grownBytes } = indexed.run(times(DOCUMENTS, (i) => [way(random, `doc:${i}`, indexed)]));
     expect(grownBytes, `seed ${seed}`).toBeGreaterThan(3 * AHEAD_BYTES);
     expect(grownBytes, `seed ${seed}`).toBeLessThanOrEqual(boundBytes + AHEAD_BYTES);
-    // RESTORE does not look into its payload, so any two bytes may be a term of any field.
-    if (name !== 'restore') expect(boundBytes, `seed ${seed}`).toBeLessThan(20 * grownBytes);
+    // Neither bound can tell which fields will see the texts.
+    if (name !== 'restore' && name !== 'json.set at many places')
+      expect(boundBytes, `seed ${seed}`).toBeLessThan(20 * grownBytes);
   }
 });
 

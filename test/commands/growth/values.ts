@@ -1,5 +1,6 @@
 // Calls that make a value of each type and form, of about a given size, and payloads that unpack to such values.
 import type { Prng } from '../../../src/base/prng.ts';
+import { TEMPLATES_VERSION } from '../../../src/store/rdb/format.ts';
 import { sealed } from '../../lib/payloads.ts';
 
 export type Call = (string | Buffer)[];
@@ -152,6 +153,8 @@ export const PAYLOADS: Readonly<Record<string, (bytes: number) => Buffer>> = {
   'sorted set with scores as text': (bytes) =>
     sealed(`\x03\x02${compressed('a', 'v', bytes >>> 1)}\xfe${compressed('b', 'v', bytes >>> 1)}\x011`, 6),
   hash: (bytes) => sealed(`\x04\x01\x01f${compressed('', 'v', Math.min(bytes, 30 << 20))}`, 9),
+  'compact hash': (bytes) =>
+    sealed(`\x1f\x01\x01\x01f${compressed('', 'v', Math.min(bytes, 30 << 20))}`, TEMPLATES_VERSION),
   document: (bytes) =>
     sealed(`${JSON_MODULE}\x05${compressed('[', '[],', Math.min(Math.ceil(bytes / 7), 1 << 20), '1]')}\x00`, 9),
 };

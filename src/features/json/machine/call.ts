@@ -17,7 +17,7 @@ import { Printer } from './print.ts';
 
 /** Ticks in a unit of WorkBudget, and in a step of a script. */
 export const TICKS_PER_UNIT = 32;
-const TICKS_PER_STEP = 4;
+export const TICKS_PER_STEP = 4;
 /** Price of an error, whose stack V8 records. */
 const ERROR_TICKS = 2048;
 

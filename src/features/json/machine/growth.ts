@@ -4,7 +4,7 @@ import type { Gauge } from '../../../commands/growth/gauge.ts';
 import { roundingBytes } from '../../../commands/growth/sizes.ts';
 import type { Args } from '../../../resp/args.ts';
 import type { Handle } from '../../../store/keyspace/types.ts';
-import { TICKS_PER_UNIT } from './call.ts';
+import { TICKS_PER_STEP, TICKS_PER_UNIT } from './call.ts';
 import { documentsOf, JSON_TYPE } from './documents.ts';
 import { addsMember } from './edits.ts';
 import { JsonError } from './errors.ts';
@@ -32,9 +32,12 @@ export function pathAt(args: Args, i: number): Path | undefined {
 }
 
 /** Returns a meter that allows the work of one record. */
-export function recordMeter(): Meter {
+export function recordMeter(gauge: Gauge): Meter {
   let left = RECORD_WORK_MAX * TICKS_PER_UNIT;
-  return new Meter((ticks) => (left -= ticks) >= 0);
+  return new Meter((ticks) => {
+    gauge.visit(ticks / TICKS_PER_STEP);
+    return (left -= ticks) >= 0;
+  });
 }
 
 /** Returns the most packed bytes of the JSON texts at arguments [from, to). `isRounded`: FPHA rewrites numbers. */
@@ -90,7 +93,7 @@ function putting(gauge: Gauge, i: number, from: number, to: number, places: numb
 
 function atPath(gauge: Gauge, path: Path | undefined, from: number, to: number, isRounded = false): number {
   if (path === undefined) return 0;
-  return putting(gauge, 1, from, to, placesOf(gauge, gauge.findOf(JSON_TYPE, 1), path, recordMeter()), isRounded);
+  return putting(gauge, 1, from, to, placesOf(gauge, gauge.findOf(JSON_TYPE, 1), path, recordMeter(gauge)), isRounded);
 }
 
 /** Bounds a write of the value at argument 3. Only JSON.SET with FPHA has more than five arguments. */
@@ -111,7 +114,7 @@ export function appendingText(gauge: Gauge): number {
 export function puttingMany(gauge: Gauge): number {
   const { args } = gauge;
   const changed = new Set<string>();
-  const meter = recordMeter();
+  const meter = recordMeter(gauge);
   let bytes = 0;
   for (let i = 1; i + 2 < args.count; i += 3) {
     const [name, path] = [args.latin1(i), pathAt(args, i + 1)];

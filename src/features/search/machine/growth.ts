@@ -3,7 +3,8 @@
 //
 // Two things are left to each node, which judges its indexes by the ceiling while they grow (server/indexes.ts): the fill
 // of a new index, whose size only the fill can tell; and the pages that an index takes ahead for many documents.
-import { ByteWriter } from '../../../base/byte-writer.ts';
+import { ByteWriter, compareWithText } from '../../../base/byte-writer.ts';
+import { Steps } from '../../../commands/common/visits.ts';
 import type { Definitions } from '../../../commands/definitions.ts';
 import type { Gauge, IndexBounds } from '../../../commands/growth/gauge.ts';
 import { allocated } from '../../../commands/growth/sizes.ts';
@@ -132,7 +133,13 @@ export class IndexGrowth implements IndexBounds {
         return { bytes: parsed.bytes, at: 0 };
       });
     const text = { bytes: args.bytes, start: args.start(from), end: args.end(to - 1) };
-    return sumOver(gauge, schemas, i, (field) => (areApart(field.path!, path) ? 0 : places * textBytes(field, text)));
+    const tokens = tokensIn(text, '');
+    // A field with a letter for its separator may have a tag in every second byte.
+    const bytesIn = (field: FieldSchema): number =>
+      isLetterOrDigit(field.separator.charCodeAt(0))
+        ? unknownBytes(field, text.end - text.start)
+        : fieldBytes(field, tokens, text.end - text.start);
+    return sumOver(gauge, schemas, i, (field) => (areApart(field.path!, path) ? 0 : places * bytesIn(field)));
   }
 
   ofValue(gauge: Gauge, i: number, source: Handle): number {
@@ -143,7 +150,9 @@ export class IndexGrowth implements IndexBounds {
       return this.#ofDocument(gauge, schemas, i, () => documentsOf(keyspace).open(source));
     return sumOver(gauge, schemas, i, (field) => {
       const value = hashesOf(keyspace).find(source, field.field, 0, field.field.length);
-      return value === undefined ? 0 : textBytes(field, value);
+      if (value === undefined) return 0;
+      gauge.visit((value.end - value.start) * Steps.scannedByte);
+      return textBytes(field, value);
     });
   }
 
@@ -156,8 +165,9 @@ export class IndexGrowth implements IndexBounds {
     const { args } = gauge;
     return sumOver(gauge, schemas, i, (field) => {
       let most = 0;
+      gauge.visit(to - from);
       for (let at = from; at + 1 < to; at++)
-        if (args.length(at) === field.field.length && args.latin1(at) === field.identifier)
+        if (compareWithText(args.bytes, args.start(at), args.end(at), field.identifier) === 0)
           most = Math.max(most, textBytes(field, spanAt(args, at + 1)));
       return most;
     });
@@ -166,7 +176,7 @@ export class IndexGrowth implements IndexBounds {
   /** Returns 0 for a text that is no JSON, and for paths that take more work than an index spends on them. */
   #ofDocument(gauge: Gauge, schemas: readonly Schema[], i: number, open: (meter: Meter) => Value): number {
     try {
-      const meter = recordMeter();
+      const meter = recordMeter(gauge);
       const document = open(meter);
       return sumOver(gauge, schemas, i, (field) => matchedBytes(field, document, meter));
     } catch (thrown) {
