@@ -64,6 +64,8 @@ export const isPassingError = (error: string, otherCodes: readonly string[]): bo
 export const wrongArity = (name: string): string => `ERR wrong number of arguments for '${name}' command`;
 export const longKey = (bytes: number, bytesMax: number): string =>
   `ERR a key of ${bytes} bytes is longer than the ${bytesMax} that one may have`;
+export const oversizedError = (what: 'command' | 'transaction', bytes: number, bytesMax: number): string =>
+  `OOM the ${what} has ${bytes} bytes or more, and this node has memory for ${bytesMax}: send less at once, delete data, or give the node more memory`;
 export const invalidExpire = (name: string): string => `ERR invalid expire time in '${name}' command`;
 export const lateExpire = (name: string, lastMs: number): string =>
   `ERR invalid expire time in '${name}' command: the last moment that a key can expire at is ${lastMs} ms`;

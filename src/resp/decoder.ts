@@ -80,7 +80,7 @@ export type CommandSource = Pick<
   | 'next'
   | 'wantedBytes'
 > &
-  Partial<Pick<RequestDecoder, 'skipCommand' | 'unread'>>;
+  Partial<Pick<RequestDecoder, 'keeps' | 'skipCommand' | 'unread'>>;
 
 /** States of the state machine. */
 const Stage = {
@@ -486,12 +486,17 @@ export class RequestDecoder {
     this.#carry = EMPTY;
   }
 
+  /** Returns whether `bytes` begin with the last command, are large, and stay as they are until the next `next`. */
+  keeps(bytes: Uint8Array): boolean {
+    return bytes === this.#carry && bytes.length >= LARGE_COMMAND_BYTES && !this.inline;
+  }
+
   /**
    * Leaves the buffer of the last command to the caller, with HEADROOM_BYTES before the command. `bytes` must be that
    * command's buffer. Returns false unless the command is large and came in chunks.
    */
   giveAway(bytes: Uint8Array): boolean {
-    if (bytes !== this.#carry || bytes.length < LARGE_COMMAND_BYTES || this.inline) return false;
+    if (!this.keeps(bytes)) return false;
     this.#carry = EMPTY;
     return true;
   }

@@ -59,6 +59,7 @@ import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, ExecPreparer, OtherProtocol, Service } from './service.ts';
+import type { ConnectionBudget } from './sessions/connection-budget.ts';
 import type { ReplyForecasts } from './sessions/reply-forecast.ts';
 import type { Blocked, SessionView } from './sessions/session-view.ts';
 import type { QueuedCommands } from './sessions/transaction.ts';
@@ -364,7 +365,11 @@ export interface ServerHost extends ServerApi {
   readonly clientMemory: {
     /** Length above which a reply is refused. */
     readonly replyBytesMax: number;
-    hold(session: SessionView): void;
+    readonly budget: ConnectionBudget;
+    /** Number of connections that wait for the budget. */
+    readonly waiting: number;
+    count(session: SessionView, inputBytes: number): void;
+    isOutputFull(session: SessionView, bytes: number): boolean;
     grew(bytes: number): void;
     closesForOutput(session: SessionView, gathering?: number): boolean;
   };
@@ -379,6 +384,7 @@ export interface ServerHost extends ServerApi {
     readonly lowest: { readonly bytes: number; readonly member: string };
     readonly lowestUsualBytes: number;
     readonly ownRoomBytes: number;
+    budgetBytes(connectionBytes: number): number | undefined;
     readonly lowestRoomBytes: number;
     readonly isInForce: boolean;
     readonly stepError: string;

@@ -265,6 +265,8 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const ceiling = new Eviction(engine, entropy, clock, this.ceiling.limit, () => this.flush());
     this.ceiling.renew();
     config.onChange(() => this.ceiling.renew());
+    this.clientMemory.renew();
+    config.onChange(() => this.clientMemory.renew());
     this.#accessReports = new AccessReports(this, [eviction, ...caches]);
     config.onChange(() => this.#accessReports.review());
     this.policy = enginePolicyOf(this, { eviction, caches, ceiling });
@@ -331,6 +333,11 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#admission.entering(session);
     this.sessions.set(session.id, session);
     this.#bySocket.set(socket, session);
+    this.clientMemory.entered(session);
+  }
+
+  get budgetBytes(): number {
+    return this.clientMemory.budget.limitBytes;
   }
 
   /** Call it before a request on any port is read. */
@@ -749,7 +756,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       for (const session of this.sessions.values()) {
         const isQuiet = now - session.lastActiveMs > values.timeout * 1000 && session.order.pendingWrites === 0;
         const waits = this.blocked.has(session.id) || this.pause.has(session.id) || session.heldBy === 'log';
-        if (isQuiet && !waits && !this.#listens(session)) session.close();
+        if (!isQuiet || waits || this.#listens(session)) continue;
+        // A client whose socket this node does not read only seems to be silent.
+        if (session.input.waitsForNode && !session.isDeferred) session.lastActiveMs = now;
+        else session.close();
       }
     }
     this.flush();

@@ -14,6 +14,8 @@ export interface InfoClients extends Omit<ClientCensus, 'takenMs' | 'bytes'> {
   readonly subscribed: number;
   readonly watching: number;
   readonly watchedKeys: number;
+  /** Budget of all connections; its limit is 0 if there is none. */
+  readonly budget: { readonly limitBytes: number; readonly usedBytes: number; readonly waiting: number };
 }
 
 /** Time since its last input for which a client counts as active. */
@@ -84,6 +86,7 @@ export function censusOf(server: ServerHost): ClientCensus {
 }
 
 export function clientsOf(server: ServerHost, census: ClientCensus): InfoClients {
+  const { budget, waiting } = server.clientMemory;
   return {
     connected: server.sessions.size,
     maxClients: server.options.config.values.maxclients,
@@ -91,6 +94,11 @@ export function clientsOf(server: ServerHost, census: ClientCensus): InfoClients
     subscribed: server.pubsub.local.clients,
     watching: server.stats.clients.watching,
     watchedKeys: server.stats.clients.watchedKeys,
+    budget: {
+      limitBytes: budget.limitBytes === Infinity ? 0 : budget.limitBytes,
+      usedBytes: budget.usedBytes,
+      waiting,
+    },
     ...census,
   };
 }

@@ -1,6 +1,7 @@
 // Writes the metrics that only Holdfast has: Raft, the log, snapshots, the archive, and where time is spent. Names and
 // units follow Prometheus's conventions.
 import { GiB } from '../../base/limits.ts';
+import type { InfoClients } from './client-figures.ts';
 import { writeBuildInfo, writeConsensusMetrics, writeDroppedLogLines } from './consensus-metrics.ts';
 import type { InfoSource } from './info-source.ts';
 import type { CommandLatency, MetricsSource } from './metrics-source.ts';
@@ -11,6 +12,13 @@ import { LATENCY_BUCKETS_US } from './stats.ts';
 /** Data that a node can hold, unless maxmemory is lower: docs/limits.md. */
 const MEMORY_BYTES_MAX = 24 * GiB;
 const flag = (value: boolean): number => (value ? 1 : 0);
+
+function writeBudget(text: MetricsText, budget: InfoClients['budget']): void {
+  const { limitBytes, usedBytes, waiting } = budget;
+  text.one('holdfast_clients_budget_bytes', 'gauge', 'Memory for the input and unsent replies of clients', limitBytes);
+  text.one('holdfast_clients_budget_used_bytes', 'gauge', 'Part of that memory that is held or reserved', usedBytes);
+  text.one('holdfast_clients_budget_waiting', 'gauge', 'Connections that wait for that memory', waiting);
+}
 
 export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): void {
   const { info, busySeconds, notReady } = source;
@@ -46,6 +54,7 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
     "Data that fit into this node's memory limit; 0: no limit",
     memory.ceilingBytes,
   );
+  writeBudget(text, info.clients.budget);
   text.one(
     'holdfast_cut_records_total',
     'counter',

@@ -100,6 +100,9 @@ function clientsSection({ clients, stats }: InfoSource): InfoField[] {
     ['total_watched_keys', clients.watchedKeys],
     ['total_blocking_keys', clients.blockingKeys],
     ['total_blocking_keys_on_nokey', clients.groupBlockingKeys],
+    ['clients_budget', clients.budget.limitBytes],
+    ['clients_budget_used', clients.budget.usedBytes],
+    ['clients_budget_waiting', clients.budget.waiting],
   ];
 }
 

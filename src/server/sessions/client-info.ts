@@ -8,18 +8,18 @@ type Host = Pick<
   'blocked' | 'local' | 'monotonicMs' | 'pause' | 'pubsub' | 'replicas' | 'table' | 'tracking' | 'watching'
 >;
 
+type Keepers = Pick<ServerHost, 'pubsub' | 'replicas' | 'tracking'>;
+
 /** Returns the memory of a connection: commands, unread replies, watched keys, subscriptions. */
-export function memoryOf(
-  session: SessionView,
-  { pubsub, replicas, tracking }: Pick<ServerHost, 'pubsub' | 'replicas' | 'tracking'>,
-): number {
-  const { decoder, unsentBytes, socket, transaction } = session;
+export function memoryOf(session: SessionView, server: Keepers): number {
+  const { input, unsentBytes, socket } = session;
+  return input.memoryBytes + unsentBytes + socket.bufferedBytes + keptBytesOf(session, server);
+}
+
+/** Returns the part of a connection's memory that is neither input nor replies. */
+export function keptBytesOf(session: SessionView, { pubsub, replicas, tracking }: Keepers): number {
   return (
-    decoder.memoryBytes +
-    unsentBytes +
-    socket.bufferedBytes +
-    transaction.bytes +
-    transaction.watchedBytes +
+    session.transaction.watchedBytes +
     pubsub.local.bytesOf(session) +
     tracking.bytesOf(session) +
     replicas.heldBytes(session)

@@ -1,50 +1,153 @@
-// Limits the memory of connections (client-output-buffer-limit, maxmemory-clients): unread replies, incomplete
-// commands, watched keys, subscriptions. Also decides how far to read from a client that does not read.
+// Limits the memory of connections. Tells the budget (connection-budget.ts) what each one holds, decides who may make
+// more replies, and closes clients: those that hold memory without progress while others wait for it, and those beyond
+// client-output-buffer-limit or maxmemory-clients.
 //
 // While a client's replies pile up, its input waits, so that a client that reads as it sends costs little, however much
 // it asks for. But one that sends all its commands before it reads would wait forever: so if a client takes nothing for
-// a moment, more of its input is read.
+// a moment, its output allowance doubles, as far as the budget goes.
 //
-// What must hold: only clients that don't read have more than OUTPUT_ALLOWANCE_BYTES of unsent replies. All connections
-// together use about maxmemory-clients at most.
-import { MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
+// What must hold:
+// - Only clients that don't read have more than OUTPUT_ALLOWANCE_BYTES of unsent replies.
+// - The budget closes no client for its input while that client sends, or waits for this node.
+// - The cron looks only at connections with unsent replies or a reservation, until a limit is exceeded.
+import { KiB, MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
 import type { ServerHost } from '../host.ts';
-import { memoryOf } from './client-info.ts';
+import { keptBytesOf, memoryOf } from './client-info.ts';
+import { ConnectionBudget, type Holding } from './connection-budget.ts';
 import type { SessionView } from './session-view.ts';
 
 type Host = Pick<
   ServerHost,
-  'ceiling' | 'isOverOutputLimit' | 'log' | 'options' | 'pubsub' | 'replicas' | 'sessions' | 'stats' | 'tracking'
->;
+  | 'blocked'
+  | 'ceiling'
+  | 'isOverOutputLimit'
+  | 'log'
+  | 'options'
+  | 'pubsub'
+  | 'replicas'
+  | 'sessions'
+  | 'stats'
+  | 'tracking'
+> & { readonly gates: { heldBy(name: string): ReadonlySet<unknown>; wake(name: string): void } };
 
 /** Initial limit of unsent bytes above which a connection's input waits. */
 export const OUTPUT_ALLOWANCE_BYTES = 16 * MiB;
-/** Share of the machine's memory, if maxmemory-clients is not set. */
+/** Time without progress after which a client may be closed, if others wait for its memory. */
+export const STUCK_MS = 3000;
+/** Input that counts as progress. Single bytes must not keep a reservation. */
+const PROGRESS_BYTES = 16 * KiB;
+/** Share of the machine's memory that is the budget of a node without a memory limit. */
 const MACHINE_SHARE = 1 / 4;
-
-/** Growth of unsent bytes that causes a check of all connections, besides the regular ones. */
+/** Memory of a connection's own objects, and that of TLS beside them. Only a budget that borrows can make up for it. */
+const CONNECTION_BYTES = 8 * KiB;
+const TLS_BYTES = 64 * KiB;
+/** Least distance between the memory that replies may take and that at which clients are closed. */
+const EXCESS_BYTES_MIN = 32 * MiB;
+/** Growth of unsent bytes that causes a check of all connections: pushes are not counted one by one. */
 const CHECK_BYTES = 64 * MiB;
+
+/** State of a connection at its last progress. */
+interface Progress {
+  inputBytes: number;
+  takenBytes: number;
+  sendingBytes: number;
+  /** Time since then, counted in runs of the cron, so that a stall of this node does not count. */
+  idleMs: number;
+  /** True if the client had to read at the last cron. */
+  hadToRead: boolean;
+}
 
 export class ClientMemory {
   readonly #server: Host;
-  #grownBytes = 0;
   readonly #machineBytes: number;
-  /**
-   * Connections whose clients must read first, and the bytes being sent at the last check; undefined: not checked yet.
-   */
-  readonly #held = new Map<SessionView, number | undefined>();
+  readonly budget = new ConnectionBudget();
+  /** Connections with unsent replies or a reservation. `Holding.isWatched` says whether one is among them. */
+  readonly #watched = new Map<SessionView, Progress>();
+  /** Sum of `Holding.keptBytes`. */
+  #keptBytes = 0;
+  #tlsConnections = 0;
+  #grownBytes = 0;
+  /** Connections whose replies have waited for the budget since the last cron, and in the period before. */
+  #shortOfRoom = new Set<Holding>();
+  #wereShortOfRoom = 0;
 
   constructor(server: Host, machineBytes: number) {
     this.#server = server;
     this.#machineBytes = machineBytes;
   }
 
-  hold(session: SessionView): void {
-    if (!this.#held.has(session)) this.#held.set(session, undefined);
+  entered(session: SessionView): void {
+    if (session.socket.isTls) this.#tlsConnections++;
+    this.budget.resize(this.budget.limitBytes, this.#server.sessions.size);
   }
 
+  /** Call it when the session's socket is gone. */
   left(session: SessionView): void {
-    this.#held.delete(session);
+    if (session.socket.isTls) this.#tlsConnections--;
+    this.#forget(session);
+  }
+
+  #forget(session: SessionView): void {
+    const { holding } = session;
+    this.#watched.delete(session);
+    this.#keptBytes -= holding.keptBytes;
+    holding.keptBytes = 0;
+    holding.hasLeft = true;
+    this.budget.count(holding, 0, 0);
+    this.budget.release(holding);
+  }
+
+  /** Works out the budget from the memory that is free now. */
+  renew(): void {
+    const { ceiling, sessions } = this.#server;
+    const bytes = ceiling.budgetBytes(sessions.size * CONNECTION_BYTES + this.#tlsConnections * TLS_BYTES);
+    this.budget.resize(bytes ?? Math.max(this.bytesMax, REPLY_BYTES_MIN), sessions.size);
+  }
+
+  /** Notes what a connection holds now. `inputBytes`: memory of its input that has not run. */
+  count(session: SessionView, inputBytes: number): void {
+    const { holding } = session;
+    if (holding.hasLeft) return;
+    const outputBytes = session.unsentBytes + session.socket.bufferedBytes;
+    this.budget.count(holding, inputBytes, outputBytes);
+    const keptBytes = session.modes === 0 ? session.transaction.watchedBytes : keptBytesOf(session, this.#server);
+    this.#keptBytes += keptBytes - holding.keptBytes;
+    holding.keptBytes = keptBytes;
+    // Replies that are not flushed yet are counted again in a moment.
+    if (!holding.isWatched && (session.socket.bufferedBytes > 0 || holding.reservedBytes > 0 || session.waitsForReader))
+      this.#watch(session);
+  }
+
+  #watch(session: SessionView): void {
+    const { holding, traffic } = session;
+    holding.isWatched = true;
+    const { inputBytes } = traffic;
+    this.#watched.set(session, { inputBytes, takenBytes: -1, sendingBytes: -1, idleMs: 0, hadToRead: false });
+  }
+
+  /** Returns whether a connection must send some of its `bytes` of replies before it makes another. */
+  isOutputFull(session: SessionView, bytes: number): boolean {
+    const { budget } = this;
+    if (bytes <= budget.allowanceBytes) return false;
+    if (bytes > session.outputAllowance) return true;
+    const { holding } = session;
+    // One apply may run the reads of all connections, so each must see what the others have made.
+    if (bytes > holding.outputBytes && !holding.hasLeft) budget.count(holding, holding.inputBytes, bytes);
+    const readsLate = session.outputAllowance > OUTPUT_ALLOWANCE_BYTES;
+    if (readsLate ? !budget.isUsed : budget.hasRoomForReplies) return false;
+    this.lacksRoom(holding);
+    return true;
+  }
+
+  /** Notes that a connection's reply waits for the budget. Clients that keep it without progress are then closed. */
+  lacksRoom(holding: Holding): void {
+    this.#shortOfRoom.add(holding);
+  }
+
+  /** Number of connections that wait for the budget. */
+  get waiting(): number {
+    const shortOfRoom = Math.max(this.#shortOfRoom.size, this.#wereShortOfRoom);
+    return this.budget.waiting + shortOfRoom + this.#server.gates.heldBy('budget').size;
   }
 
   /**
@@ -69,35 +172,118 @@ export class ClientMemory {
   /** Counts new unsent bytes. One transaction or script can cause very many messages. */
   grew(bytes: number): void {
     this.#grownBytes += bytes;
-    if (this.#grownBytes < CHECK_BYTES) return;
+    if (this.#grownBytes < Math.min(CHECK_BYTES, this.budget.limitBytes)) return;
     this.#grownBytes = 0;
-    this.#evict(this.roomBytes);
+    this.#evictBeyondRoom();
   }
 
   cron(): void {
-    this.#evict(this.bytesMax);
-    for (const [session, before] of this.#held) {
-      const now = session.socket.sendingBytes;
-      if (session.closing || !session.waitsForReader) this.#held.delete(session);
-      else if (this.closesForOutput(session)) this.#held.delete(session);
-      // A higher value means that the next write has begun.
-      else if (now !== before) this.#held.set(session, now);
-      else {
-        this.#held.delete(session);
-        session.allowOutput(2 * session.outputAllowance);
-      }
+    const { budget } = this;
+    this.renew();
+    const tickMs = 1000 / this.#server.options.config.values.hz;
+    for (const [session, progress] of this.#watched) this.#review(session, progress, tickMs);
+    if (this.#wantedBytes > 0 && budget.usedBytes + this.#keptBytes > this.#wantedBytes)
+      this.#evict(this.#wantedBytes, (session) => memoryOf(session, this.#server), 'maxmemory-clients');
+    if (budget.outputBytes + this.#keptBytes > this.roomBytes) this.#evictBeyondRoom();
+    if (this.waiting > 0) this.#closeStuck();
+    this.#wereShortOfRoom = this.#shortOfRoom.size;
+    if (this.#wereShortOfRoom > 0) this.#shortOfRoom = new Set();
+    if (!budget.isCrowded) this.#server.gates.wake('budget');
+  }
+
+  #review(session: SessionView, progress: Progress, tickMs: number): void {
+    const { holding, socket, traffic } = session;
+    session.input.balance();
+    const { bufferedBytes, sendingBytes } = socket;
+    if (bufferedBytes === 0) session.outputAllowance = OUTPUT_ALLOWANCE_BYTES;
+    if (bufferedBytes === 0 && holding.reservedBytes === 0 && !session.waitsForReader) {
+      holding.isWatched = false;
+      this.#watched.delete(session);
+      return;
+    }
+    // A write counts as buffered until its end, so only `sendingBytes` shows progress within it.
+    const takenBytes = traffic.outputBytes - bufferedBytes;
+    const hasRead = takenBytes !== progress.takenBytes || sendingBytes !== progress.sendingBytes;
+    const hasSent = traffic.inputBytes - progress.inputBytes >= PROGRESS_BYTES;
+    progress.takenBytes = takenBytes;
+    progress.sendingBytes = sendingBytes;
+    if (hasSent) progress.inputBytes = traffic.inputBytes;
+    const isExcused = bufferedBytes === 0 && this.#waitsForNode(session);
+    progress.idleMs = hasRead || hasSent || isExcused ? 0 : progress.idleMs + tickMs;
+    const { hadToRead } = progress;
+    progress.hadToRead = session.waitsForReader && !session.closing && !this.closesForOutput(session);
+    if (!progress.hadToRead || !hadToRead || hasRead || bufferedBytes === 0) return;
+    progress.hadToRead = false;
+    session.allowOutput(Math.min(2 * session.outputAllowance, Math.max(this.roomBytes, 2 * OUTPUT_ALLOWANCE_BYTES)));
+  }
+
+  /** A blocked client waits by its own choice, perhaps forever. */
+  #waitsForNode(session: SessionView): boolean {
+    if (this.#server.blocked.has(session.id)) return false;
+    return session.input.waitsForNode || !session.order.idle;
+  }
+
+  /** Closes clients without progress, if it is their memory that others wait for. */
+  #closeStuck(): void {
+    const { budget } = this;
+    const stuck: SessionView[] = [];
+    for (const [session, { idleMs }] of this.#watched) if (idleMs >= STUCK_MS && !session.noEvict) stuck.push(session);
+    if (stuck.length === 0) return;
+    const { favoured } = budget;
+    if (budget.queued > 0) {
+      const shared = stuck.filter(({ holding }) => holding !== favoured);
+      // Large reservations, and the input behind blocking commands, may keep half of the shared part.
+      const reservedOf = ({ holding }: SessionView): number => holding.reservedBytes;
+      this.#closeLargest(shared, reservedOf, sumOf(shared, reservedOf) - budget.sharedBytesMax / 2);
+      for (const session of stuck) if (session.holding === favoured) this.#closeForOthers(session);
+    }
+    if (budget.hasRoomForReplies) return;
+    const unreadOf = ({ holding }: SessionView): number =>
+      holding.outputBytes > budget.allowanceBytes ? holding.outputBytes : 0;
+    const unreadBytes = sumOf(stuck, unreadOf);
+    // The others may be able to finish with a part of that memory.
+    if (unreadBytes >= budget.outputBytes / 2) this.#closeLargest(stuck, unreadOf, unreadBytes / 2);
+  }
+
+  #closeLargest(sessions: SessionView[], bytesOf: (session: SessionView) => number, wantedBytes: number): void {
+    for (const session of sessions.sort((a, b) => bytesOf(b) - bytesOf(a))) {
+      if (wantedBytes <= 0) return;
+      wantedBytes -= bytesOf(session);
+      this.#closeForOthers(session);
     }
   }
 
-  get bytesMax(): number {
-    const { maxmemory, 'maxmemory-clients': wanted } = this.#server.options.config.values;
-    if (wanted.percent > 0 && maxmemory > 0) return Math.floor((maxmemory * wanted.percent) / 100);
-    return wanted.bytes > 0 ? wanted.bytes : Math.floor(this.#machineBytes * MACHINE_SHARE);
+  #closeForOthers(session: SessionView): void {
+    const { clientId: id, holding, socket } = session;
+    const { inputBytes, outputBytes, reservedBytes } = holding;
+    this.#server.stats.evictedClients++;
+    this.#server.log.warn(
+      { client: socket.remoteAddr, id, inputBytes, reservedBytes, outputBytes, budgetBytes: this.budget.limitBytes },
+      'closing a client that holds memory without progress while the budget of connections is used',
+    );
+    // A session that has ended in order keeps its socket until the client has read the last reply.
+    if (session.closing) socket.destroy();
+    else session.close();
+    this.#forget(session);
   }
 
-  /** Returns how many bytes may wait for clients until the next check. */
+  /** Value of maxmemory-clients in bytes; 0: not set. */
+  get #wantedBytes(): number {
+    const { maxmemory, 'maxmemory-clients': wanted } = this.#server.options.config.values;
+    return wanted.percent > 0 && maxmemory > 0 ? Math.floor((maxmemory * wanted.percent) / 100) : wanted.bytes;
+  }
+
+  get bytesMax(): number {
+    return this.#wantedBytes || Math.floor(this.#machineBytes * MACHINE_SHARE);
+  }
+
+  /**
+   * Most memory that replies, pushes and subscriptions may take. Above it clients are closed at once, since pushes and
+   * the replies of writes under way cannot wait.
+   */
   get roomBytes(): number {
-    return Math.max(this.bytesMax, REPLY_BYTES_MIN);
+    const { limitBytes } = this.budget;
+    return Math.max(limitBytes, this.replyBytesMax) + Math.max(EXCESS_BYTES_MIN, limitBytes / 8);
   }
 
   /** Returns the length above which a reply is refused while it is written. */
@@ -105,26 +291,31 @@ export class ClientMemory {
     return Math.min(Math.max(this.bytesMax, REPLY_BYTES_MIN), REPLY_BYTES_MAX, this.#server.ceiling.ownReplyBytes);
   }
 
+  #evictBeyondRoom(): void {
+    const bytesOf = (session: SessionView): number =>
+      session.unsentBytes + session.socket.bufferedBytes + keptBytesOf(session, this.#server);
+    this.#evict(this.roomBytes, bytesOf, 'the budget of connections');
+  }
+
   /** Closes the clients that use most memory, as Redis does, until the limit holds. */
-  #evict(bytesMax: number): void {
+  #evict(bytesMax: number, bytesOf: (session: SessionView) => number, limitName: string): void {
     if (bytesMax === Infinity) return;
-    let total = 0;
-    for (const session of this.#server.sessions.values())
-      if (!session.closing) total += memoryOf(session, this.#server);
+    const open = [...this.#server.sessions.values()].filter((session) => !session.closing);
+    let total = sumOf(open, bytesOf);
     if (total <= bytesMax) return;
-    const largest = [...this.#server.sessions.values()]
-      .filter((session) => !session.noEvict && !session.closing)
-      .sort((a, b) => memoryOf(b, this.#server) - memoryOf(a, this.#server));
-    for (const session of largest) {
+    for (const session of open.filter(({ noEvict }) => !noEvict).sort((a, b) => bytesOf(b) - bytesOf(a))) {
       if (total <= bytesMax) return;
-      const bytes = memoryOf(session, this.#server);
+      const bytes = bytesOf(session);
       total -= bytes;
       this.#server.stats.evictedClients++;
       this.#server.log.warn(
         { client: session.socket.remoteAddr, id: session.clientId, bytes, bytesMax },
-        'closing the client that uses most memory: all clients together exceeded maxmemory-clients',
+        `closing the client that uses most memory: all clients together exceeded ${limitName}`,
       );
       session.close();
     }
   }
 }
+
+const sumOf = (sessions: readonly SessionView[], bytesOf: (session: SessionView) => number): number =>
+  sessions.reduce((sum, session) => sum + bytesOf(session), 0);

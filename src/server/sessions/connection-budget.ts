@@ -26,7 +26,7 @@ const FREE_BYTES_MIN = 64 * KiB;
 
 export type Reservation = 'granted' | 'waits' | 'refused';
 
-/** Memory of one connection. Only ConnectionBudget changes the fields. */
+/** Memory of one connection. ConnectionBudget changes the fields, and ClientMemory the last three. */
 export class Holding {
   /** Memory of input that has not run. */
   inputBytes = 0;
@@ -37,6 +37,11 @@ export class Holding {
   wantedBytes = 0;
   /** Number in the order of waiting. */
   turn = 0;
+  /** Memory outside the budget: watched keys, subscriptions, and a replica's backlog. */
+  keptBytes = 0;
+  isWatched = false;
+  /** True once the connection counts no more, since its socket is gone or destroyed. */
+  hasLeft = false;
   /** Called once a reservation that had to wait is granted, or must be asked for again. */
   readonly wake: () => void;
 
@@ -84,6 +89,12 @@ export class ConnectionBudget {
   /** True while replies take less than half, which leaves the rest to commands and to clients that read late. */
   get hasRoomForReplies(): boolean {
     return this.outputBytes < this.limitBytes / 2 && !this.isUsed;
+  }
+
+  /** True while connections may queue reads and replies only within their allowances. */
+  get isCrowded(): boolean {
+    const inputBytes = this.inputBytes - (this.#favoured?.reservedBytes ?? 0);
+    return inputBytes > (1 - FAVOURED_PART) * this.limitBytes || !this.hasRoomForReplies;
   }
 
   /** Largest command or transaction. */

@@ -84,7 +84,7 @@ export class Dispatcher {
       gate = transaction.active ? undefined : firstClosed(route.write, session, spec, args);
       if (gate !== undefined) return gate;
       const logged = loggedForm(spec, args, server, session, server.engine.machine.users);
-      if (typeof logged === 'string') return this.#reject(spec, logged);
+      if (typeof logged === 'string') return this.reject(spec, logged);
       if (logged !== args) [args, start, end] = [logged, 0, logged.bytes.length];
     }
     if (transaction.active && spec.insideExec === 'queue') return this.#queue(spec, args, start, end);
@@ -204,10 +204,11 @@ export class Dispatcher {
       session.closeAfterReply();
       return undefined;
     }
-    return firstClosed(this.#server.gates.general.refused, session, spec, args) ?? this.#reject(spec, text);
+    return firstClosed(this.#server.gates.general.refused, session, spec, args) ?? this.reject(spec, text);
   }
 
-  #reject(spec: CommandSpec | undefined, text: string): undefined {
+  /** Answers a command with this error. `spec` is undefined if the command is not known. */
+  reject(spec: CommandSpec | undefined, text: string): undefined {
     const { stats } = this.#server;
     if (spec !== undefined) stats.ofCommand(spec).rejected++;
     if (spec !== undefined && text.startsWith('CROSSSLOT ')) stats.crossSlot.add(spec.name);

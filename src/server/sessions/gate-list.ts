@@ -5,7 +5,7 @@ import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
 import { sizeOf } from '../memory-gate.ts';
 import { isPublication, mayPublishFromLog } from './logged-messages.ts';
-import type { SessionView } from './session-view.ts';
+import type { InputView, SessionView } from './session-view.ts';
 
 /** Points on a command's way at which gates stand, in order. Later ones are reached only by some commands. */
 export const STAGES = ['input', 'arrived', 'refused', 'accepted', 'session', 'write', 'try'] as const;
@@ -13,14 +13,14 @@ export type Stage = (typeof STAGES)[number];
 
 /** Session with the parts that gates ask. */
 export interface GatedSession extends SessionView {
-  readonly input: {
-    readonly isOutputFull: boolean;
+  readonly isOutputFull: boolean;
+  readonly input: InputView & {
     readonly isPostponed: boolean;
     readonly runs: number;
     run(): void;
     isGateOpen(): boolean;
   };
-  readonly reads: { stallsWrite(): boolean };
+  readonly reads: { readonly heldBytes: number; stallsWrite(): boolean };
   readonly forecast: { stalls(spec: CommandSpec, args: Args): boolean };
   readonly runner: { stalls(spec: CommandSpec | undefined): boolean; awaitsCounts(): boolean };
   readonly tries: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
@@ -48,17 +48,31 @@ export type GateDeclaration = {
     }
 );
 
-export type GateHost = Pick<ServerHost, 'access' | 'accounts' | 'checks' | 'engine' | 'memory' | 'pause' | 'writers'>;
+export type GateHost = Pick<
+  ServerHost,
+  'access' | 'accounts' | 'checks' | 'clientMemory' | 'engine' | 'memory' | 'pause' | 'writers'
+>;
 
 const isExec = (spec: CommandSpec): boolean => spec.name === 'exec';
 
 export const gateList = (server: GateHost): readonly GateDeclaration[] => [
   { name: 'command', stage: 'input', stalls: (session) => session.isDeferred },
-  { name: 'output', stage: 'input', wakesLate: true, stalls: (session) => session.input.isOutputFull },
+  { name: 'output', stage: 'input', wakesLate: true, stalls: (session) => session.isOutputFull },
   { name: 'turn', stage: 'input', stalls: (session) => session.input.isPostponed },
   { name: 'replies', stage: 'arrived', stalls: (session, spec) => session.order.isFull || session.runner.stalls(spec) },
   { name: 'users', stage: 'refused', stalls: (session) => session.usersRefresh?.isOver === false },
   { name: 'pause', stage: 'accepted', stalls: (session, spec, args) => server.pause.stalls(session, spec, args) },
+  {
+    name: 'budget',
+    wakesLate: true,
+    stage: 'accepted',
+    // The gate `log` bounds what writes leave behind.
+    concerns: (spec) => spec.class !== 'write',
+    stalls: ({ order, reads }) => {
+      const { budget } = server.clientMemory;
+      return !order.idle && reads.heldBytes + order.readyBytes > budget.allowanceBytes && budget.isCrowded;
+    },
+  },
   {
     name: 'publish',
     stage: 'accepted',

@@ -57,6 +57,7 @@ export class ReadRunner {
     const { db } = session;
     const { forecasts, local } = this.#server;
     this.#reads.run(waiting, silent, {
+      commandBytes: bytes.length,
       attempt: (reply, timeMs) => {
         const args = this.#parse(bytes);
         const metExpired = local.runRead(session, spec, args, reply, timeMs, db);

@@ -1,22 +1,25 @@
-// Input of one connection: feeds the decoder, runs its commands until a gate holds one, and pauses the socket while too
-// much waits. Owns the held command, and the session's place at its gate.
+// Input of one connection: feeds the decoder, runs its commands until a gate holds one, and pauses the socket while more
+// than its allowance waits, or until a long command has its memory (connection-budget.ts). Owns the held command, the
+// session's place at its gate, and its reservation.
 //
 // What must hold:
 // - A held command stops everything behind it. Its bytes are kept, and it has had no effect.
 // - Commands that have arrived whole, and may run, wait only while `gate` is set.
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
-import { RECORD_BYTES_MAX } from '../../base/limits.ts';
+import { heldBytesOf } from '../../base/held-bytes.ts';
+import { KiB, RECORD_BYTES_MAX } from '../../base/limits.ts';
+import { oversizedError } from '../../commands/errors.ts';
 import { Args } from '../../resp/args.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
 import type { ServerHost } from '../host.ts';
 import type { RequestTimer } from '../info/request-latency.ts';
 import type { DispatchedSession, Dispatcher } from './dispatcher.ts';
 import { firstClosed, type Gate, type Gates } from './gates.ts';
-import { lingers, runsCommands, type SessionState, type SessionWork } from './session-state.ts';
+import { runsCommands, type SessionState, type SessionWork } from './session-state.ts';
 
-/** Bytes of waiting input above which the socket is not read. */
-const INPUT_PAUSE_BYTES = 1024 * 1024;
+/** Length of a TLS record. A connection is read by whole records, and node:tls keeps one more when it is paused. */
+const TLS_RECORD_BYTES = 16 * KiB;
 /** Commands between two looks at the clock. */
 const COMMANDS_PER_CLOCK_CHECK = 16;
 /** Arguments that a connection keeps room for. */
@@ -26,7 +29,8 @@ const NO_BYTES = new Uint8Array(0);
 
 type Host = ServerHost & { readonly gates: Gates };
 
-export type InputSession = DispatchedSession & SessionWork & { readonly state: SessionState; readonly isLink: boolean };
+export type InputSession = DispatchedSession &
+  SessionWork & { readonly state: SessionState; readonly isLink: boolean; readonly waitsForRoom: boolean };
 
 export class SessionInput {
   readonly #session: InputSession;
@@ -36,12 +40,18 @@ export class SessionInput {
   #args = new Args();
   /** Gate at which the last run over the input has stopped. */
   gate: Gate | undefined;
-  /** RESP bytes of the command that the gate holds; undefined if it stands before the decoder. */
+  /**
+   * RESP bytes of the command that the gate holds, up to #heldEnd; undefined if the gate stands before the decoder. A
+   * large command stays in the decoder's buffer.
+   */
   #heldCommand: Uint8Array | undefined;
+  #heldEnd = 0;
+  /** Error for a command that was dropped, until it is answered. */
+  #refusal: string | undefined;
+  /** `#doneCommands` when the connection last asked for a reservation. */
+  #reservedAt = 0;
   /** True from the end of the turn's time until the scheduler continues with this input. */
   isPostponed = false;
-  /** Bytes of replies that this run over the input may write before the client must read. */
-  #outputRoom = 0;
   #isRunning = false;
   /** Number of runs over the input so far. */
   runs = 0;
@@ -67,7 +77,12 @@ export class SessionInput {
 
   /** Postpones the remaining input if this turn's time is over. */
   #postponeIfDue(nowMs: number): void {
-    if (this.isPostponed || !this.#server.inputScheduler.isOver(nowMs)) return;
+    if (this.#server.inputScheduler.isOver(nowMs)) this.#postpone();
+  }
+
+  /** Has the input run again after that of the other connections. */
+  #postpone(): void {
+    if (this.isPostponed) return;
     this.isPostponed = true;
     this.#server.inputScheduler.leave(this.#session);
   }
@@ -88,7 +103,6 @@ export class SessionInput {
     session.reads.resume();
     session.reads.requireAdmission();
     decoder.authenticated = session.authenticated || this.#server.accounts.isOpen;
-    this.#outputRoom = session.outputAllowance - session.socket.bufferedBytes;
     const acceptedBefore = traffic.commands;
     let gate: Gate | undefined;
     try {
@@ -123,13 +137,18 @@ export class SessionInput {
       let gate = firstClosed(input, session, undefined, args);
       if (gate !== undefined) return gate;
       if (this.#heldCommand !== undefined) gate = this.#retry(this.#heldCommand);
+      else if (this.#refusal !== undefined) gate = this.#refuse(this.#refusal);
       else {
         const result = decoder.next(args);
+        if (result === 'incomplete' && this.#dropsOversized()) continue;
         if (result !== 'command') return result === 'error' ? this.#protocolError() : undefined;
         const { bytes } = args;
         const { commandStart, commandEnd } = decoder;
         gate = this.#dispatcher.dispatch(args, commandStart, commandEnd);
-        if (gate !== undefined) this.#heldCommand = copyBytes(bytes, commandStart, commandEnd);
+        if (gate !== undefined) {
+          this.#heldCommand = decoder.keeps?.(bytes) === true ? bytes : copyBytes(bytes, commandStart, commandEnd);
+          this.#heldEnd = commandEnd - commandStart;
+        }
       }
       if (gate !== undefined) return gate;
     }
@@ -138,8 +157,8 @@ export class SessionInput {
 
   #retry(bytes: Uint8Array): Gate | undefined {
     this.#heldCommand = undefined;
-    assert(parseRequestInto(this.#args, bytes, 0, bytes.length), 'a held command must parse again');
-    const gate = this.#dispatcher.dispatch(this.#args, 0, bytes.length);
+    assert(parseRequestInto(this.#args, bytes, 0, this.#heldEnd), 'a held command must parse again');
+    const gate = this.#dispatcher.dispatch(this.#args, 0, this.#heldEnd);
     if (gate === undefined) this.#session.usersRefresh = undefined;
     else this.#heldCommand = bytes;
     return gate;
@@ -162,7 +181,7 @@ export class SessionInput {
     const bytes = this.#heldCommand;
     if (bytes === undefined) return !gate.stalls(session, undefined, this.#args);
     const args = new Args();
-    assert(parseRequestInto(args, bytes, 0, bytes.length), 'a held command must parse again');
+    assert(parseRequestInto(args, bytes, 0, this.#heldEnd), 'a held command must parse again');
     return !this.#dispatcher.stallsAt(gate, args);
   }
 
@@ -181,37 +200,116 @@ export class SessionInput {
     return this.gate !== undefined || this.#heldCommand !== undefined || this.#session.isDeferred;
   }
 
-  get isOutputFull(): boolean {
-    return this.#session.writer.pendingBytes > this.#outputRoom;
+  /** True while the input waits for memory, or at a gate that does not wait for the client to read. */
+  get waitsForNode(): boolean {
+    return this.#session.holding.wantedBytes > 0 || (this.isHeld && !this.#session.waitsForReader);
   }
 
-  /** Pauses or resumes the socket, by what is buffered in both directions. */
+  get memoryBytes(): number {
+    const { decoder, reads, socket, transaction } = this.#session;
+    const held = this.#heldCommand;
+    const commandBytes = held === undefined || decoder.keeps?.(held) === true ? 0 : heldBytesOf(held);
+    const tlsBytes = this.#isSocketPaused && socket.isTls ? TLS_RECORD_BYTES : 0;
+    return decoder.memoryBytes + commandBytes + tlsBytes + transaction.memoryBytes + reads.heldBytes;
+  }
+
+  /** Input that must be in memory together before it can run: the open transaction, and the incomplete command. */
+  get #wantedBytes(): number {
+    const { decoder, transaction } = this.#session;
+    return decoder.wantedBytes + transaction.memoryBytes;
+  }
+
+  /** Counts what the connection holds, and pauses or resumes its socket. */
   balance(): void {
     const session = this.#session;
-    const { waitsForReader } = session;
-    if (waitsForReader) this.#server.clientMemory.hold(session);
-    const isDrained = lingers(session.state) && !session.isInTransaction;
-    // A blocked client is always read, to notice the end of its input.
-    const isPatient = (this.isHeld || isDrained) && !this.#server.blocked.has(session.id);
-    const pause = waitsForReader || (isPatient && session.decoder.bufferedBytes > INPUT_PAUSE_BYTES);
-    if (pause !== this.#isSocketPaused) session.socket[pause ? 'pause' : 'resume']();
-    this.#isSocketPaused = pause;
+    const { holding } = session;
+    const { clientMemory } = this.#server;
+    if (holding.reservedBytes + holding.wantedBytes > 0 && this.#hasUsedReservation)
+      clientMemory.budget.release(holding);
+    if (!session.closing) {
+      const pause = session.waitsForReader || !this.#mayRead();
+      if (pause !== this.#isSocketPaused) session.socket[pause ? 'pause' : 'resume']();
+      this.#isSocketPaused = pause;
+    }
+    clientMemory.count(session, this.memoryBytes);
+    if (session.waitsForRoom && !session.closing && !session.isOutputFull) this.#postpone();
+  }
+
+  /** Number of commands that have run, less those that still wait for their EXEC. */
+  get #doneCommands(): number {
+    return this.#session.traffic.commands - this.#session.transaction.count;
+  }
+
+  /** A reservation serves one command or transaction, so that a connection with many of them takes turns. */
+  get #hasUsedReservation(): boolean {
+    if (this.#session.closing || this.#doneCommands !== this.#reservedAt) return true;
+    return !this.hasUnrun && this.#wantedBytes === 0;
+  }
+
+  /** Returns whether the connection may take more input, and reserves memory for that. */
+  #mayRead(): boolean {
+    const session = this.#session;
+    const { decoder, holding, socket } = session;
+    const { budget } = this.#server.clientMemory;
+    if (this.isHeld || !runsCommands(session.state, session)) {
+      // The next read may bring a whole allowance.
+      if (decoder.bufferedBytes < budget.allowanceBytes / 2) return true;
+      // A blocked client is read on, to notice the end of its input.
+      this.#reservedAt = this.#doneCommands;
+      return this.#server.blocked.has(session.id) && budget.reserveIfPlenty(holding, this.memoryBytes);
+    }
+    const bytes = this.#wantedBytes;
+    if (bytes <= budget.allowanceBytes || (socket.isTls && bytes <= TLS_RECORD_BYTES)) return true;
+    this.#reservedAt = this.#doneCommands;
+    const isFirst = (session.isLink || socket.isInProcess === true) && holding.wantedBytes === 0;
+    const reservation = isFirst ? budget.reserveOutOfTurn(holding, bytes) : budget.reserve(holding, bytes);
+    // The limit has fallen since the last run, and the next one refuses the command.
+    if (reservation === 'refused') this.#postpone();
+    return reservation === 'granted';
+  }
+
+  /** Drops the open transaction or the incomplete command if it can never fit. Returns true if it has dropped one. */
+  #dropsOversized(): boolean {
+    const bytes = this.#wantedBytes;
+    if (bytes === 0) return false;
+    const session = this.#session;
+    const { decoder, holding, transaction } = session;
+    const { budget } = this.#server.clientMemory;
+    if (bytes <= Math.max(budget.commandBytesMax, holding.reservedBytes, budget.allowanceBytes)) return false;
+    const what = transaction.bytes > 0 ? 'transaction' : 'command';
+    const error = oversizedError(what, bytes, budget.commandBytesMax);
+    if (transaction.bytes > 0) transaction.drop(error);
+    else if (decoder.skipCommand?.() === true) this.#refusal = error;
+    else this.#closeForInput('the budget of connections');
+    budget.release(holding);
+    return true;
+  }
+
+  /** Answers the command that was dropped, in its turn. */
+  #refuse(error: string): Gate | undefined {
+    const gate = firstClosed(this.#server.gates.general.arrived, this.#session, undefined, this.#args);
+    if (gate !== undefined) return gate;
+    this.#refusal = undefined;
+    return this.#dispatcher.reject(undefined, error);
+  }
+
+  #closeForInput(limitName: string): undefined {
+    const session = this.#session;
+    const { log, stats } = this.#server;
+    stats.events.inputLimitCloses++;
+    log.warn(
+      { client: session.socket.remoteAddr, id: session.clientId },
+      `closing a client that exceeded ${limitName}`,
+    );
+    session.close();
   }
 
   /** Answers once at most: it leaves the session in a state that reads no further command. */
   #protocolError(): Gate | undefined {
     const session = this.#session;
     const { decoder } = session;
-    const { accounts, gates, log, stats } = this.#server;
-    if (decoder.errorKind === 'queryBufferLimit') {
-      stats.events.inputLimitCloses++;
-      log.warn(
-        { client: session.socket.remoteAddr, id: session.clientId },
-        'closing a client that exceeded client-query-buffer-limit',
-      );
-      session.close();
-      return undefined;
-    }
+    const { accounts, gates } = this.#server;
+    if (decoder.errorKind === 'queryBufferLimit') return this.#closeForInput('client-query-buffer-limit');
     // The error waits for the turn of an earlier read, which may block.
     const isBehindRead = session.lastSpec?.class === 'read';
     const gate = isBehindRead ? firstClosed(gates.general.arrived, session, undefined, this.#args) : undefined;

@@ -6,6 +6,7 @@ import type { Caller } from '../../commands/declaration.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { CommandSource } from '../../resp/decoder.ts';
 import type { Reply } from '../../resp/reply.ts';
+import type { Holding } from './connection-budget.ts';
 import type { ReplyOrder } from './reply-order.ts';
 import type { HasModes } from './session-modes.ts';
 import type { Transaction } from './transaction.ts';
@@ -15,9 +16,21 @@ export interface UsersRefresh {
   isOver: boolean;
 }
 
+/** Input of a connection (session-input.ts). */
+export interface InputView {
+  /** True while the input waits for memory, or at a gate that does not wait for the client to read. */
+  readonly waitsForNode: boolean;
+  /** Memory of the input that has not run. */
+  readonly memoryBytes: number;
+  /** Counts what the connection holds, and pauses or resumes its socket. */
+  balance(): void;
+}
+
 export interface SessionView extends SessionApi, HasModes, Caller {
   readonly socket: ClientSocket;
   readonly decoder: CommandSource;
+  readonly input: InputView;
+  readonly holding: Holding;
   readonly order: ReplyOrder;
   readonly transaction: Transaction;
   readonly traffic: Readonly<ClientTraffic>;
@@ -57,7 +70,7 @@ export interface SessionView extends SessionApi, HasModes, Caller {
   overSoftLimitSinceMs: number;
   /** Input waits until the client reads its replies. */
   readonly waitsForReader: boolean;
-  readonly outputAllowance: number;
+  outputAllowance: number;
   allowOutput(bytes: number): void;
   /** Lets the commands behind a long wait or an error see what has happened meanwhile, although they came before. */
   outdateTickets(): void;

@@ -32,6 +32,7 @@ import { ConnectionCatchUp } from './catch-up.ts';
 import { clientIdOf } from './client-ids.ts';
 import { clientInfo } from './client-info.ts';
 import { OUTPUT_ALLOWANCE_BYTES } from './client-memory.ts';
+import { Holding } from './connection-budget.ts';
 import { Dispatcher } from './dispatcher.ts';
 import type { Gates } from './gates.ts';
 import { ReplyForecast } from './reply-forecast.ts';
@@ -107,6 +108,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   readonly reads: WaitingReads = new WaitingReads(this, this.order);
   readonly forecast: ReplyForecast;
   readonly input: SessionInput;
+  readonly holding = new Holding(() => this.#server.resumeSoon(this));
   readonly #dispatcher: Dispatcher;
   readonly #timer: RequestTimer;
   readonly transaction = new Transaction();
@@ -177,15 +179,17 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   // --- output
 
   get waitsForReader(): boolean {
-    return this.#waitsForRoom || this.socket.bufferedBytes > this.outputAllowance;
+    return this.waitsForRoom || this.socket.bufferedBytes > this.outputAllowance;
   }
 
-  get #waitsForRoom(): boolean {
+  /** True while a command or a waiting read needs room for its reply. */
+  get waitsForRoom(): boolean {
     return this.heldBy === 'output' || this.reads.waitForRoom;
   }
 
   get isOutputFull(): boolean {
-    return this.writer.pendingBytes + (this.order.late?.bytes ?? 0) + this.socket.bufferedBytes > this.outputAllowance;
+    const bytes = this.writer.pendingBytes + (this.order.late?.bytes ?? 0) + this.socket.bufferedBytes;
+    return this.#server.clientMemory.isOutputFull(this, bytes);
   }
 
   get isOutputOverrun(): boolean {
@@ -199,8 +203,8 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   /** Sets how much may wait for the kernel, and continues if commands waited for that. */
   allowOutput(bytes: number): void {
     this.outputAllowance = bytes;
-    this.input.balance();
-    if (this.#waitsForRoom) this.input.run();
+    if (this.waitsForRoom) this.input.run();
+    else this.input.balance();
   }
 
   /** Returns the writer for the next reply. */
@@ -425,7 +429,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
       if (this.socket.bufferedBytes > 0) this.#server.clientMemory.grew(bytes);
       if (this.#server.clientMemory.closesForOutput(this)) return;
       this.input.balance();
-    }
+    } else if (this.replyMode !== 'on') this.input.balance();
     if ((this.order.late?.bytes ?? 0) > 0) return;
     // The state may be `closed` by now: these very replies can have the client evicted.
     const state = this.#state;

@@ -3,7 +3,7 @@
 import { keyId } from '../../base/key-id.ts';
 import { assert } from '../../base/assert.ts';
 import { latin1Of } from '../../base/latin1.ts';
-import { RECORD_BYTES_MAX } from '../../base/limits.ts';
+import { MiB, RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { RECORD_HEADER_BYTES } from '../../base/record-envelope.ts';
 import type { Users } from '../../commands/acl/users.ts';
 import type { ServerApi, SessionApi, SubscriptionQuery } from '../../commands/api.ts';
@@ -70,6 +70,8 @@ const EXEC_HEAD_BYTES = 16;
 const WATCHED_HEAD_BYTES = 14;
 /** Memory of a watched key without its name, which is stored twice. */
 const WATCHED_KEY_BYTES = 350;
+/** Memory of a queued command beside its bytes. */
+const SPEC_BYTES = 8;
 const EMPTY = new Uint8Array(0);
 
 export class Transaction {
@@ -130,6 +132,11 @@ export class Transaction {
     return { bytes: this.queuedBytes, specs: this.#specs };
   }
 
+  /** Memory of the queue. The system backs the room of a large one only as it is written. */
+  get memoryBytes(): number {
+    return Math.min(this.#queued.length, Math.max(this.bytes, MiB)) + SPEC_BYTES * this.#specs.length;
+  }
+
   get watchedCount(): number {
     return this.#watchedNames.size;
   }
@@ -159,6 +166,14 @@ export class Transaction {
   abort(reason?: string): void {
     this.aborted = true;
     this.#abortReason = reason;
+  }
+
+  /** Aborts the transaction, and frees its queue. */
+  drop(reason: string): void {
+    this.abort(reason);
+    this.#queued = EMPTY;
+    this.#specs = [];
+    this.bytes = 0;
   }
 
   queue(spec: CommandSpec, bytes: Uint8Array, start: number, end: number): void {

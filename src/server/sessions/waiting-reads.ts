@@ -56,7 +56,12 @@ export interface WaitingReadsHost {
   awaitRoom(): void;
 }
 
+/** Memory of a waiting read beside its command: its closures, and as much again until they are collected. */
+const READ_BYTES = 2048;
+
 export interface WaitingRead {
+  /** Length of the command, if the read keeps a copy. */
+  readonly commandBytes?: number;
   /** Writes the reply, or returns true if it has met expired keys. */
   readonly attempt: (reply: Reply, timeMs: number) => boolean;
   /** Returns the size that the reply would have now; undefined if it is small. */
@@ -78,6 +83,8 @@ export class WaitingReads {
   /** Reads of this connection so far, queued or not, and those of them that are answered. */
   sent = 0;
   answered = 0;
+  /** Memory of the reads that wait. */
+  heldBytes = 0;
   /** True while the next reply is that of a read which waits only for room for output. */
   waitForRoom = false;
 
@@ -186,7 +193,7 @@ export class WaitingReads {
    * are deleted. If later writes are under way, it can't wait for that, or they would be answered and seen first. Then
    * it is judged by the log's time, by which every expired key is gone.
    */
-  run(waiting: Ticket | number, silent: boolean, { attempt, failed, size }: WaitingRead): void {
+  run(waiting: Ticket | number, silent: boolean, { attempt, commandBytes = 0, failed, size }: WaitingRead): void {
     const host = this.#host;
     const { protocol } = host;
     const order = this.#order;
@@ -198,6 +205,7 @@ export class WaitingReads {
     let expected: ReplySize | undefined;
     const giveUp = (error: string): void => {
       this.answered++;
+      this.heldBytes -= READ_BYTES + commandBytes;
       failed?.();
       host.writerFor(silent, protocol).error(error);
     };
@@ -253,10 +261,12 @@ export class WaitingReads {
       }
       expected?.measured((reply.pendingBytes ?? 0) - bytesBefore);
       this.answered++;
+      this.heldBytes -= READ_BYTES + commandBytes;
       host.sawState();
       return true;
     };
     this.sent++;
+    this.heldBytes += READ_BYTES + commandBytes;
     const expectedBytes = silent || size === undefined ? undefined : () => (expected = size())?.bytes ?? 0;
     order.wait({ after, run, giveUp, isDeleting: () => deleting, expectedBytes });
   }

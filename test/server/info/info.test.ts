@@ -70,6 +70,7 @@ const source: InfoSource = {
     watching: 0,
     active: 1,
     watchedKeys: 0,
+    budget: { limitBytes: 0, usedBytes: 0, waiting: 0 },
     blockingKeys: 0,
     groupBlockingKeys: 0,
   },

@@ -68,10 +68,9 @@ describe('a client that is held back', () => {
   test('is read ahead by one read, is not closed, and loses nothing', () => {
     const node = ManualNode.leader(...LIMIT, '--timeout', '1');
     const senders = Array.from({ length: 20 }, () => new Sender(node, ...times(1000, ['SET', 'k', text(1000)])));
-    const operator = node.connect();
-    operator.send('CLIENT PAUSE 60000 WRITE');
+    expect(ask(node, 'CLIENT PAUSE 60000 WRITE')).toBe('+OK\r\n');
     pass(node, senders, 500);
-    for (const sender of senders) expect(sender.unsentBytes).toBeGreaterThan(850 * KiB);
+    for (const sender of senders) expect(sender.unsentBytes).toBeGreaterThan(930 * KiB);
     expect(field(node, 'clients_budget_used')).toBeGreaterThan(20 * 60 * KiB);
     expect(ask(node, 'CLIENT UNPAUSE')).toBe('+OK\r\n');
     pass(node, senders, 500);
