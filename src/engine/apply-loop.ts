@@ -11,13 +11,14 @@
 // - So are messages of other engines while the node starts. Their clients' PUBSUB and PUBLISH would wait for the whole
 //   replay, although this node has no client yet.
 // - So are all messages but entries while the gate holds an entry back, as if consensus had not delivered it yet.
+// - A turn with thousands of ready sockets is long, so apply gets a further share after each STARVED_MS of it.
 // - On a node with a tier, an entry waits for its cold values, and all messages wait behind it.
 // - Between turns an entry may be open: some of its records are applied, and appliedIndex does not count it. Readers
 //   that may see the state then (reads at levels that ask for no index, INFO, maintenance) see the log up to a record;
 //   `Machine.seenIndex` says so.
 import { KiB } from '../base/limits.ts';
 import type { Clock } from '../base/interfaces/clock.ts';
-import type { CommittedEntry, ConsensusMessage } from '../base/interfaces/link.ts';
+import type { CommittedEntry, ConsensusMessage, EngineLink } from '../base/interfaces/link.ts';
 import type { ClientBacklog } from './client-backlog.ts';
 import { EntryFetches } from './entry-fetches.ts';
 import type { ApplySink } from './machine/apply-sink.ts';
@@ -36,6 +37,8 @@ export interface ApplyPace {
  * of the turn.
  */
 const TURN_MS = 3;
+/** Longest time within a turn for which clients' input keeps apply paused. */
+const STARVED_MS = 10;
 /**
  * Bytes between readings of the clock, a dozen records: a reading after each would cost 5 % of the time of a warm SET.
  */
@@ -107,6 +110,8 @@ export class ApplyLoop {
   #spentMs = 0;
   #sinceMs = 0;
   #checkedMs = 0;
+  /** Time at which the last share ended. */
+  #pausedMs = 0;
   #strideBytes = 1;
   #turnEnds = false;
   #unpacedUntilMs = -Infinity;
@@ -154,6 +159,14 @@ export class ApplyLoop {
     if (!this.#isPaused) this.#host.resumed();
   }
 
+  /** Gives a paused apply its next share early if the turn is long. Call it between the input of two connections. */
+  keepUp(link: Pick<EngineLink, 'poll'>): void {
+    if (this.#isRunning || this.#isFetching || this.#isHeld) return;
+    if (this.#clock.monotonicMs() - this.#pausedMs < STARVED_MS) return;
+    link.poll();
+    this.#nextShare();
+  }
+
   get #hasWork(): boolean {
     return this.#entries !== undefined || this.#waiting.length > 0;
   }
@@ -171,7 +184,8 @@ export class ApplyLoop {
     this.#checkedMs = this.#sinceMs;
     const isDone = this.#proceed();
     this.#isRunning = false;
-    const ranMs = this.#clock.monotonicMs() - this.#sinceMs;
+    this.#pausedMs = this.#clock.monotonicMs();
+    const ranMs = this.#pausedMs - this.#sinceMs;
     this.#spentMs += ranMs;
     if (ranMs >= LONG_RUN_MS) this.longMs += ranMs;
     this.#host.backlog.ran(ranMs);
@@ -212,12 +226,16 @@ export class ApplyLoop {
 
   readonly #turnEnded = (): void => {
     this.#turnEnds = false;
+    this.#nextShare();
+  };
+
+  #nextShare(): void {
     this.#spentMs = 0;
     if (!this.#isPaused || this.#isFetching || this.#isHeld) return;
     if (this.#hasWork) this.#run();
     else this.#isPaused = false;
     if (!this.#isPaused) this.#host.resumed();
-  };
+  }
 
   /**
    * Handles all waiting messages, at least one record or message. Returns false if the turn's share is used up before.

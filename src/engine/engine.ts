@@ -295,10 +295,16 @@ export class Engine implements ApplyHost {
    * Applies what is committed before a connection's input is read, so that it does not wait for the whole turn's input.
    */
   pollCommitted(): void {
-    if (this.#proposals.size === 0 || this.#applyLoop.isPaused) return;
     const { cell, link } = this.#options;
+    if (this.#applyLoop.isPaused) return this.#applyLoop.keepUp(link);
+    if (this.#proposals.size === 0) return;
     cell.load();
     if (cell.commit > this.machine.appliedIndex) link.poll();
+  }
+
+  /** Tells consensus that this thread turns to another connection or command: it is busy, and not sick. */
+  serves(): void {
+    this.#options.marker?.serves();
   }
 
   /** With false, committed entries may wait for up to CRON_MS. With true, those that have waited are applied. */

@@ -284,6 +284,8 @@ export class ManualNode {
   #index = 0;
   #timeMs = 0;
   #connections = 0;
+  /** Calls of the marker's `serves`. */
+  served = 0;
   readonly #statusIds: number[] = [];
 
   constructor(...directives: string[]) {
@@ -373,7 +375,12 @@ export class ManualNode {
         return ManualNode.replayTo;
       },
       pace: ManualNode.pace,
-      marker: { begins: () => {}, beat: () => {}, shown: (index, record) => (this.shown = { index, record }) },
+      marker: {
+        begins: () => {},
+        beat: () => {},
+        serves: () => this.served++,
+        shown: (index, record) => (this.shown = { index, record }),
+      },
       makeSnapshotWriter: ManualNode.makeSnapshotWriter?.bind(undefined, this),
       ...(ManualNode.discard === undefined ? {} : { discard: ManualNode.discard }),
       installer: {

@@ -538,6 +538,7 @@ export class Life {
     return {
       begins: (index, record) => marks.begins(index, record),
       beat: () => marks.beat(),
+      serves: () => marks.serves(),
       shown: (index, record) => {
         marks.shown(index, record);
         computer.mayWriteBack(files);

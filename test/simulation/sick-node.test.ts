@@ -8,6 +8,7 @@ const CASES = [
   ...simulation.ILLNESS_NAMES.map((illness): SickChoice => ({ illness, role: 'leader' })),
   { illness: 'log 300 ms slower', role: 'follower' },
   { illness: 'volume frozen', role: 'follower' },
+  { illness: 'overload', role: 'follower' },
 ] satisfies SickChoice[];
 
 test.each(CASES)('$illness, on the $role', (sick) => {

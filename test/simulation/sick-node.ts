@@ -15,6 +15,8 @@ const PROBE_MS = 20;
 /** With a tier, each write reads a value that has reached the disk since it was written. */
 const COLD_KEYS = 8;
 const COLD_BYTES = 600;
+const BUSY_TURN_MS = 3000;
+const BUSY_COMMAND_MS = 10;
 
 interface Illness {
   readonly strike: (node: SimNode, sim: Simulator) => void;
@@ -26,6 +28,8 @@ interface Illness {
   /** True if the leader must stay. With `strikesAll` no node is healthy, so only that is checked. */
   readonly keepsLeader?: boolean;
   readonly strikesAll?: boolean;
+  /** True if the node is only busy: it must report no trouble, and all clients may wait for it. */
+  readonly isOverload?: boolean;
 }
 
 const slowLog = (ms: number) => (node: SimNode) => void (node.disk.extraMs = ms);
@@ -43,6 +47,16 @@ const cut =
     }
   };
 
+/** Gives the engine turns of BUSY_TURN_MS, in each of which thousands of ready sockets have one short command each. */
+function overload(node: SimNode, sim: Simulator): void {
+  const { engine, engineThread } = node.life!;
+  const turnMs = Math.min(BUSY_TURN_MS, untilEnd(sim));
+  if (turnMs === 0) return;
+  engineThread.stall(turnMs, 'computing');
+  for (let ms = 0; ms < turnMs; ms += BUSY_COMMAND_MS) sim.scheduler.after(ms, () => engine.serves());
+  sim.scheduler.after(turnMs + 1, () => overload(node, sim));
+}
+
 const ILLNESSES = {
   'log 10 ms slower': { strike: slowLog(10), keepsLeader: true },
   'log 300 ms slower': { strike: slowLog(300), trouble: 'slow-disk' },
@@ -56,6 +70,7 @@ const ILLNESSES = {
   'store 300 ms slower': { strike: delay('snapshots', 300), keepsLeader: true, needs: { snapshots: true } },
   'store hangs': { strike: delay('snapshots', LASTS_MS), keepsLeader: true, needs: { snapshots: true } },
   'long read': { strike: ({ life }) => life!.engineThread.stall(LASTS_MS, 'computing') },
+  overload: { strike: overload, keepsLeader: true, isOverload: true },
   'cut off': { strike: cut(true, true), turnsAway: true },
   'cut inwards': { strike: cut(true, false), turnsAway: true },
   'cut outwards': { strike: cut(false, true), turnsAway: true },
@@ -177,14 +192,22 @@ export function scheduleSickNode(sim: Simulator, wish: true | SickChoice): void 
       const terms = sim.nodes.filter((node) => node !== sick).map(({ life }) => life!.cell.current.term - term);
       const mayMove = illness.keepsLeader !== true && choice.role === 'leader';
       if (!mayMove && terms.some((more) => more > 0)) throw new Violation('service', 'the leadership has moved');
-      if (illness.strikesAll !== true) for (const probe of probes) if (probe.node !== sick) checkService(probe);
+      if (illness.strikesAll !== true && illness.isOverload !== true)
+        for (const probe of probes) if (probe.node !== sick) checkService(probe);
       const own = probes.find(({ node }) => node === sick)!;
       if (illness.trouble !== undefined && !own.troubles.has(illness.trouble))
         throw new Violation('service', `node ${sick.id} has not reported ${illness.trouble}`);
+      if (illness.isOverload === true) checkOnlyBusy(own);
       if (illness.turnsAway === true) checkTurnedAway(own);
       for (const { disk } of sim.nodes) disk.extraMs = 0;
     });
   });
+}
+
+function checkOnlyBusy({ node, closes, troubles }: Probe): void {
+  const trouble = [...troubles].find((each) => each !== undefined && each !== 'none');
+  if (trouble !== undefined) throw new Violation('service', `busy node ${node.id} has reported ${trouble}`);
+  if (closes > 0) throw new Violation('service', `busy node ${node.id} has sent its client away`);
 }
 
 function checkTurnedAway({ node, closes }: Probe): void {

@@ -14,12 +14,15 @@ export interface ApplyMarker {
   shown(index: number, record: number): void;
   /** Notes that the engine's event loop turns. Called at a fixed interval. */
   beat(): void;
+  /** Notes that the engine turns to another connection or command, so that a long turn is not taken for one long read. */
+  serves(): void;
 }
 
 /** Signs of life of the engine in this process. The place is the last one that was noted by `shown`. */
 export interface EnginePulse extends LogPlace {
-  /** Number of calls of `beat`. */
+  /** Numbers of calls of `beat` and of `serves`. */
   readonly beats: number;
+  readonly served: number;
   readonly isApplying: boolean;
 }
 

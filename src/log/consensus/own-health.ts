@@ -3,6 +3,8 @@
 // What must hold:
 // - [pause-is-no-hang] Durations are counted in ticks, so a pause of the whole process adds nothing to them.
 // - [records-may-take-long] An engine that computes a logged record is not stuck: every member must compute it too.
+// - [busy-is-not-sick] An engine that goes from one command to the next is in no long read, however long its turn
+//   takes. Its clients would keep the next leader just as busy.
 import type { ApplyHistory, EngineActivity } from '../../base/interfaces/apply-marks.ts';
 import type { SyncCounts } from '../../base/interfaces/log-store.ts';
 
@@ -70,7 +72,7 @@ export class EngineHealth {
   /** Sum of the waits that have come one after the other, as with a slow tier, and the time since the last. */
   #waitsMs = 0;
   #calmMs = 0;
-  /** Time for which the engine has computed something other than a logged record, such as a read. */
+  /** Time for which the engine has computed one thing other than a logged record, such as a read. */
   readingMs = 0;
 
   /** `hungMs`: time from which the engine counts as stuck. */
@@ -99,7 +101,8 @@ export class EngineHealth {
     if (now === undefined || seen === undefined || now.beats === 0) return;
     const hasApplied = now.index !== seen.index || now.record !== seen.record;
     this.#silentMs = hasApplied || now.beats !== seen.beats ? 0 : this.#silentMs + tickMs;
-    if (this.#silentMs === 0) this.#blockedMs = this.readingMs = 0;
+    if (this.#silentMs === 0) this.#blockedMs = 0;
+    if (this.#silentMs === 0 || now.served !== seen.served) this.readingMs = 0;
     if (hasApplied || now.index > delivered || delivered === 0) this.#unappliedMs = 0;
     else if (this.#silentMs <= SILENCE_MS_USUAL) this.#unappliedMs += tickMs;
     const activity = this.#silentMs <= SILENCE_MS_USUAL ? undefined : (engineActivity?.() ?? 'computing');

@@ -85,14 +85,15 @@ const START: LogPlace = { index: 0, record: 0 };
 
 /**
  * Words shared by both threads: the record being applied, whether there is one, the last place noted by `shown`, the
- * engine's beats, and whether `blameNone` was called.
+ * engine's beats, whether `blameNone` was called, and the calls of `serves`.
  */
 const CURRENT = 0;
 const IS_APPLYING = 2;
 const SHOWN = 3;
 const BEATS = 5;
 const IS_BLAMELESS = 6;
-const SHARED_WORDS = 7;
+const SERVED = 7;
+const SHARED_WORDS = 8;
 
 /** File that keeps the words; tests have one in memory. */
 export interface MarksStore {
@@ -205,6 +206,10 @@ export class EngineMarks implements ApplyMarker {
 
   beat(): void {
     this.#shared[BEATS]!++;
+  }
+
+  serves(): void {
+    this.#shared[SERVED]!++;
   }
 }
 
@@ -333,7 +338,8 @@ export class ApplyMarks implements ApplyHistory {
   }
 
   get engine(): EnginePulse {
-    return { ...this.#shown, beats: this.#shared[BEATS]!, isApplying: this.#shared[IS_APPLYING] === 1 };
+    const shared = this.#shared;
+    return { ...this.#shown, beats: shared[BEATS]!, served: shared[SERVED]!, isApplying: shared[IS_APPLYING] === 1 };
   }
 
   get appliedIndex(): number {

@@ -259,7 +259,9 @@ export class LocalCommands {
   }
 
   #prepare(session: SessionView, reply: Reply, timeMs: number, db: number): CommandContext {
-    const { machine } = this.#server.engine;
+    const { engine } = this.#server;
+    const { machine } = engine;
+    engine.serves();
     // Until the bootstrap entry is applied, PING, AUTH, INFO and the like see an empty keyspace.
     const keyspace = machine.bootstrapped || machine.isDropped ? machine.keyspace : this.#emptyKeyspace;
     let context = this.#context;

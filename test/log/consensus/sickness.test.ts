@@ -171,6 +171,34 @@ test('[records-may-take-long] a leader that computes a logged record, or waits f
   expect([leader.successors, leader.node.consensus.trouble]).toEqual([[], 'none']);
 });
 
+describe('[busy-is-not-sick] a leader whose one turn serves command after command', () => {
+  test('stays, until one of them takes two seconds', () => {
+    const leader = new Leader();
+    leader.activity = 'computing';
+    for (let commands = 0; commands < 10; commands++) {
+      leader.engine.serves();
+      leader.pass(1000);
+    }
+    expect([leader.successors, leader.node.consensus.trouble]).toEqual([[], 'none']);
+    leader.pass(1300);
+    expect(leader.successors).toEqual([2]);
+  });
+
+  test.each([
+    ['they wait for its disk', 'blocked', false],
+    ['its loop turns, but applies nothing', 'computing', true],
+  ] as const)('hands over as soon as an idle one if %s', (_why, activity, beats) => {
+    const leader = new Leader();
+    leader.activity = activity;
+    leader.engine.shown(leader.raft.commit, 0);
+    leader.pass(2300, () => {
+      leader.engine.serves();
+      if (beats) leader.engine.beat();
+    });
+    expect(leader.successors).toEqual([2]);
+  });
+});
+
 describe('[one-long-read]', () => {
   test('a second long read within five minutes causes no handover', () => {
     const leader = new Leader();

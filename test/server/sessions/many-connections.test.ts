@@ -34,6 +34,8 @@ const LIVES_BY_NAME = {
 /** Returns how many elements of maps, sets and arrays `work` visits by iterators, or by forEach of a map or a set. */
 function visitsOf(work: () => void): number {
   type Method = (this: { size?: number }, ...args: unknown[]) => unknown;
+  // Iteration stays slow after this, so the file needs a process of its own. Naming globalThis gives it one.
+  const { Map, Set } = globalThis;
   const iterators = [new Map(), new Set(), []].map((each) => Object.getPrototypeOf(each.values()) as object);
   const places = [
     ...iterators.map((owner) => ({ owner, name: 'next' })),
