@@ -30,14 +30,12 @@ import { collectGarbage } from '../platform/collect-garbage.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { exitDespiteHungCalls } from '../platform/exit.ts';
-import { droppedLogLines } from '../platform/log-output.ts';
 import { PinoLogger } from '../platform/logger.ts';
 import { machineBytes } from '../platform/machine-bytes.ts';
 import { addressesOf } from '../platform/names/lookups.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { NodeEntropy } from '../platform/node-entropy.ts';
 import { openFilesMax } from '../platform/open-files.ts';
-import { residentBytes } from '../platform/resident-bytes.ts';
 import { notifyServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
@@ -50,7 +48,6 @@ import { Config } from '../server/config/config.ts';
 import { placementOf } from '../server/config/member-directives.ts';
 import { ARCHIVE_SHARE, DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
 import type { StartService } from '../server/host.ts';
-import type { ProcessFacts } from '../server/info/process-facts.ts';
 import { LoginKeeper } from '../server/sessions/login-keeper.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
@@ -70,6 +67,7 @@ import { die } from './die.ts';
 import { DivergenceFiles } from './divergence-files.ts';
 import { openHttpPort, type Phase } from './http-pages.ts';
 import { listenerOptionsOf, tlsWayOf } from './listening.ts';
+import { processFactsReader } from './process-facts.ts';
 import { NodeMemory } from './node-memory.ts';
 import type { NodeTls } from './node-tls.ts';
 import { whenServing } from './opening.ts';
@@ -390,7 +388,7 @@ export class Node {
       members,
       runId: randomBytes(20).toString('hex'),
       version: VERSION,
-      process: processFacts,
+      process: processFactsReader(),
       processorShare: watchProcessorShare(),
       startMs: threadCpuMs(process.pid) ?? 1000 * process.uptime(),
       tokens: this.#access.tokens,
@@ -553,6 +551,7 @@ export class Node {
       server,
       {
         ...tlsWayOf(values, this.#tls),
+        accepted: () => this.#clock.extendTurn(),
         ioThreads: {
           count: values['io-threads'] === 1 ? 0 : values['io-threads'],
           start: (data) => startThread('io-thread', data),
@@ -678,22 +677,6 @@ function adviseIoThreads(given: number, logger: Logger): void {
   const cores = os.availableParallelism();
   const useful = Math.min(IO_THREADS_USEFUL, cores >> 1);
   if (given <= 1 && useful > 1) logger.info({ cores, useful }, 'with io-threads this machine could serve more clients');
-}
-
-function processFacts(): ProcessFacts {
-  const cpu = process.cpuUsage();
-  return {
-    rssBytes: residentBytes(),
-    systemBytes: os.totalmem(),
-    userCpuSeconds: cpu.user / 1e6,
-    systemCpuSeconds: cpu.system / 1e6,
-    busySeconds: performance.eventLoopUtilization().active / 1000,
-    droppedLogLines: droppedLogLines(),
-    pid: process.pid,
-    os: `${os.type()} ${os.release()} ${os.machine()}`,
-    executable: process.execPath,
-    nodeVersion: process.version,
-  };
 }
 
 /**

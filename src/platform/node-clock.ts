@@ -7,10 +7,17 @@ import type { Clock, Timer } from '../base/interfaces/clock.ts';
 
 /** Longest delay of setTimeout, which treats longer ones as 1 ms. */
 const DELAY_MS_MAX = 0x7fff_ffff;
+/** Most time by which `extendTurn` delays the end of a turn: enough to accept about a hundred connections. */
+const EXTENSION_MS_MAX = 8;
 
 export class NodeClock implements Clock {
   readonly #offsetMs = measureOffsetMs();
   #lastMs = performance.now() + this.#offsetMs;
+  /** Callbacks that wait for the end of an extended turn; undefined in any other turn. */
+  #held: Array<() => void> | undefined;
+  #extendedUntilMs = 0;
+  /** True if `extendTurn` was called in the present poll of the sockets. */
+  #pollsAgain = false;
 
   wallMs(): number {
     return Date.now();
@@ -34,8 +41,33 @@ export class NodeClock implements Clock {
   }
 
   endOfTurn(callback: () => void): void {
-    setImmediate(callback);
+    setImmediate(this.#runOrHold, callback);
   }
+
+  readonly #runOrHold = (callback: () => void): void => {
+    if (this.#held === undefined) callback();
+    else this.#held.push(callback);
+  };
+
+  /**
+   * Polls the sockets once more before this turn ends. Call it for each accepted connection: libuv accepts only one in
+   * a poll, so a node whose turns are long would take minutes for thousands that wait.
+   */
+  extendTurn(): void {
+    this.#pollsAgain = true;
+    if (this.#held !== undefined) return;
+    this.#held = [];
+    this.#extendedUntilMs = this.monotonicMs() + EXTENSION_MS_MAX;
+    setImmediate(this.#afterPoll, this.#held);
+  }
+
+  readonly #afterPoll = (held: ReadonlyArray<() => void>): void => {
+    const goesOn = this.#pollsAgain && this.monotonicMs() < this.#extendedUntilMs;
+    this.#pollsAgain = false;
+    if (goesOn) return void setImmediate(this.#afterPoll, held);
+    this.#held = undefined;
+    for (const callback of held) callback();
+  };
 }
 
 /**

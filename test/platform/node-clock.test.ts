@@ -14,6 +14,23 @@ describe('the clock', () => {
     expect(clock.lastMonotonicMs).toBe(nextMs);
   });
 
+  test('an extended turn ends after 8 ms although connections go on arriving, and its callbacks keep their order', async () => {
+    const clock = new NodeClock();
+    let nowMs = 0;
+    clock.monotonicMs = () => nowMs;
+    const ended: Array<{ fromMs: number; atMs: number }> = [];
+    while (ended.length === 0) {
+      const fromMs = nowMs;
+      clock.endOfTurn(() => ended.push({ fromMs, atMs: nowMs }));
+      clock.extendTurn();
+      nowMs++;
+      await new Promise(setImmediate);
+    }
+    expect(ended[0]!.atMs).toBeGreaterThanOrEqual(8);
+    expect(ended[0]!.atMs).toBeLessThanOrEqual(9);
+    expect(ended.map(({ fromMs }) => fromMs)).toEqual(Array.from({ length: nowMs }, (_, i) => i));
+  });
+
   test('is one clock for both threads', async () => {
     const clock = new NodeClock();
     const cell = new SharedArrayBuffer(16);

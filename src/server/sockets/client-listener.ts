@@ -220,8 +220,10 @@ class NodeClientListener implements ClientListener {
       server.once('error', reject);
       server.listen(where, () => {
         server.off('error', reject);
+        server.on('error', (error) => this.#trouble(error.message));
+        server.on('connection', () => this.#ways.accepted());
         if (acceptor === undefined) this.#takeConnections(server, unixPath);
-        else this.#takeTls(server, acceptor);
+        else server.on('connection', (socket) => acceptor.take(socket));
         resolve();
       });
     });
@@ -231,7 +233,6 @@ class NodeClientListener implements ClientListener {
   }
 
   #takeConnections(server: Server, unixPath: string | undefined): void {
-    server.on('error', (error) => this.#trouble(error.message));
     const handle = (server as unknown as { _handle?: Partial<ServerHandle> | null })._handle;
     if (!this.#ways.takesHandles || typeof handle?.onconnection !== 'function') {
       if (this.#threads !== undefined) throw noThreadsHere();
@@ -241,12 +242,8 @@ class NodeClientListener implements ClientListener {
     handle.onconnection = (error, client): void => {
       if (error !== 0 || client === undefined) this.#trouble(`accept: ${getSystemErrorName(error)}`);
       else this.#taker.take(client, unixPath);
+      this.#ways.accepted();
     };
-  }
-
-  #takeTls(server: Server, acceptor: TlsAcceptor): void {
-    server.on('error', (error) => this.#trouble(error.message));
-    server.on('connection', (socket) => acceptor.take(socket));
   }
 
   #trouble(text: string): void {
@@ -285,6 +282,8 @@ export interface ListenerWays {
   /** Threads that own the connections; count 0: this one does. */
   readonly ioThreads?: IoThreadsOptions;
   readonly tls?: TlsWay;
+  /** Called when a connection has been accepted. More may be waiting. */
+  readonly accepted?: () => void;
 }
 
 export interface TlsWay {
@@ -312,6 +311,7 @@ export function createClientListener(
   return new NodeClientListener(options, events, {
     takesHandles: process.platform !== 'win32',
     ioThreads: NO_THREADS,
+    accepted: () => undefined,
     ...ways,
   });
 }

@@ -61,10 +61,12 @@ export class KeySizes {
 
   /** Returns the bins that have keys, the smallest first. */
   binsOf(type: ValueType): SizeBin[] {
-    const bins = this.#bins.subarray(type * BINS, (type + 1) * BINS);
-    return Array.from(bins, (keys, bin): SizeBin => [bin === 0 ? 0 : 2 ** (bin - 1), keys]).filter(
-      ([, keys]) => keys !== 0,
-    );
+    const bins: SizeBin[] = [];
+    for (let bin = 0; bin < BINS; bin++) {
+      const keys = this.#bins[type * BINS + bin]!;
+      if (keys !== 0) bins.push([bin === 0 ? 0 : 2 ** (bin - 1), keys]);
+    }
+    return bins;
   }
 }
 

@@ -14,6 +14,7 @@ import type {
   ClientListenerOptions,
   ClientSocket,
 } from '../../../src/base/interfaces/client-listener.ts';
+import { NodeClock } from '../../../src/platform/node-clock.ts';
 import { removeWhole } from '../../../src/platform/remove-whole.ts';
 import type { TlsIdentity } from '../../../src/platform/tls-acceptor.ts';
 import { defaultValues } from '../../../src/server/config/directives.ts';
@@ -114,6 +115,25 @@ test('a burst of 2,000 connections is waited for by the system while the node is
     );
     expect(ms).toBeGreaterThan(0);
     await until(() => events.connectedCount === burst, 'all to be accepted');
+  } finally {
+    await listener.close();
+  }
+});
+
+test.each([true, false])('one turn accepts all connections that wait; by handles: %s', async (takesHandles) => {
+  const burst = 100;
+  const clock = new NodeClock();
+  clock.monotonicMs = () => 0;
+  const events = new Recorder();
+  const listener = createClientListener({ bind: ['127.0.0.1'], port: 0, backlog: burst, keepAliveSeconds: 0 }, events, {
+    takesHandles,
+    accepted: () => clock.extendTurn(),
+  });
+  await listener.listen();
+  try {
+    execFileSync(process.execPath, ['-e', BURST, String(listener.port), String(burst)], { timeout: 60_000 });
+    while (events.connectedCount === 0) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+    expect(events.connectedCount).toBe(burst);
   } finally {
     await listener.close();
   }
