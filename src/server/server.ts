@@ -237,7 +237,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.clientMemory = new ClientMemory(this, options.machineBytes ?? Infinity);
     this.inputScheduler = new InputScheduler(
       options.clock,
-      (session) => this.guard(session, () => session.input.resume()),
+      (session) => {
+        this.engine.pollCommitted();
+        this.guard(session, () => session.input.resume());
+      },
       () => this.flush(),
     );
     this.writers = new StalledWriters(this);
@@ -358,6 +361,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   /** Runs `run`. If it throws, closes only this client's connection. */
   guard(session: SessionView, run: () => void): void {
+    this.engine.serves();
     try {
       run();
     } catch (thrown) {
