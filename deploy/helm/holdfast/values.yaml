@@ -98,7 +98,8 @@ tier:
   # pod's `resources` overrides it.
   ephemeralStorage: ''
 
-# A pod needs 1.1 times the data and 340 MiB: 2Gi hold 1.5 GiB. The node refuses writes before it reaches the limit.
+# A pod needs 1.1 times the data, 324 MiB, and a 32nd for clients: 2Gi hold 1.5 GiB. The node refuses writes
+# before it reaches the limit.
 resources:
   requests: { cpu: 500m, memory: 2Gi }
   limits: { memory: 2Gi }

@@ -191,8 +191,8 @@ const clients = {
     runtime: true,
     docs:
       'Limit on the buffers (unsent replies and incomplete commands) of all clients together, in bytes or as a ' +
-      'percentage of maxmemory. Above it, the client that uses most is disconnected. 0: a quarter of this ' +
-      "machine's memory.",
+      'percentage of maxmemory. Above it, the client that uses most is disconnected. 0: only the budget that ' +
+      'the memory limit leaves to connections applies.',
   }),
 };
 
