@@ -32,6 +32,7 @@ import { checkWakes } from './held-sessions.ts';
 import { SimCell, SimLink } from './link.ts';
 import { SimTransport } from './network.ts';
 import type { Simulator } from './simulator.ts';
+import { narrowBudget } from './small-budget.ts';
 import { Violation } from './trace.ts';
 
 /** Seeded bugs of a node, for the tests of the simulation. */
@@ -424,6 +425,7 @@ export class Life {
       installer: sim.snapshots.installer(this),
       makeSnapshotWriter: (host) => sim.snapshots.live.writer(this, host),
     });
+    if (sim.hasSmallBudget) narrowBudget(this.server);
     if (node.hasData) this.server.attach(this.engine);
     if (node.hasData) sim.part?.prepare?.(this.machine);
     sim.subscribers.watch(this);

@@ -112,6 +112,8 @@ export interface RunOptions extends Sizes {
    * chooses; off in runs with seeded bugs, a script or several clusters.
    */
   readonly verdict?: boolean | 'closes';
+  /** Whether connections exhaust their budget. If absent, the seed chooses; off in the same runs as `verdict`. */
+  readonly smallBudget?: boolean;
   /** Whether the operator of a standby also promotes by force; chosen by the seed if absent. */
   readonly forces?: boolean;
   /**
@@ -273,6 +275,7 @@ export class Simulator {
   readonly settings: Settings;
   readonly writeWindowBytes: number | undefined;
   readonly verdict: boolean | 'closes';
+  readonly hasSmallBudget: boolean;
   /** Times that an engine stopped between two records of an entry. */
   pausedEntries = 0;
   /** Number of keys by the verdict of the linearizability check. */
@@ -311,6 +314,7 @@ export class Simulator {
     this.settings = options.pauses === undefined ? settingsOf(options) : withClusterScope(settingsOf(options));
     const isPlain = [bugs, options.script, options.part].every((one) => one === undefined);
     this.verdict = options.verdict ?? (isPlain && new Prng(seed, 1082).pick([false, true, true, 'closes'] as const));
+    this.hasSmallBudget = options.smallBudget ?? (isPlain && new Prng(seed, 1303).chance(0.2));
     const snapshotPrng = new Prng(seed, 5);
     const hasSnapshots =
       (options.startIndex ?? 0) > 0 || (options.snapshots ?? (bugs === undefined && snapshotPrng.chance(0.6)));

@@ -71,6 +71,8 @@ export class SimSocket implements ClientSocket {
   /** Output that the socket took while it was open, as latin1; undefined: it is not kept. */
   output: string | undefined;
   #lastArrivalMs = 0;
+  #isPaused = false;
+  readonly #unread: (() => void)[] = [];
   readonly #client: SocketPeer;
   readonly #life: Life;
 
@@ -94,9 +96,24 @@ export class SimSocket implements ClientSocket {
     this.#toClient(() => client.received(this, bytes));
   }
 
-  pause(): void {}
+  pause(): void {
+    this.#isPaused = true;
+  }
 
-  resume(): void {}
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#unread.length > 0) this.#life.engineThread.post(0, () => this.#read());
+  }
+
+  /** Gives the node input, or its end, as soon as it reads this socket. */
+  arrives(event: () => void): void {
+    this.#unread.push(event);
+    this.#read();
+  }
+
+  #read(): void {
+    while (!this.#isPaused && !this.closing && this.#unread.length > 0) this.#unread.shift()!();
+  }
 
   end(): void {
     this.#close();
@@ -248,7 +265,7 @@ export class Client {
       if (socket === undefined || life === undefined || this.#socket !== socket) return;
       if (this.#prng.chance(0.3)) return this.close();
       life.engineThread.postAt(Math.max(this.#lastPartMs, this.scheduler.nowMs) + this.delayMs(), () => {
-        if (!socket.closing) life.server.ended(socket);
+        socket.arrives(() => life.server.ended(socket));
       });
       this.lost(socket);
     });
@@ -406,7 +423,7 @@ export class Client {
       if (part.length === 0) continue;
       this.#lastPartMs = Math.max(this.#lastPartMs, nowMs + this.delayMs() + lateMs);
       life.engineThread.postAt(this.#lastPartMs, () => {
-        if (!socket.closing) life.server.data(socket, part);
+        socket.arrives(() => life.server.data(socket, part));
       });
     }
   }
