@@ -206,7 +206,7 @@ describe('under maxmemory', () => {
   test('a full cache holds no ordinary write', () => {
     const node = ManualNode.leader('--maxmemory', '1mb', '--maxmemory-policy', 'allkeys-lru');
     const value = 'v'.repeat(1000);
-    ask(node, ...times(4000, (i) => (i % 2 ? `SET k${i} ${value}` : `HSET k${i} f ${value}`)));
+    ask(node, ...times(4000, (i) => (i % 2 ? `SET k${i} ${value}` : `ZADD k${i} 1 ${value}`)));
     expect([node.machine.keyspace.evictedKeys > 0, node.machine.room.wantedIndex]).toEqual([true, 0]);
   });
 });

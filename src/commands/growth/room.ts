@@ -9,7 +9,7 @@
 //   write. All its writes are counted.
 // - Without a grant nothing is counted, and the part is empty.
 import { isCount, isRecord } from '../../base/checks.ts';
-import { MiB } from '../../base/limits.ts';
+import { KiB, MiB } from '../../base/limits.ts';
 import type { Args } from '../../resp/args.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import { Gauge, type Growth, type Scene } from './gauge.ts';
@@ -21,7 +21,15 @@ export const [CEILING, MAXMEMORY] = [-2, -1];
 /** Growth from which a write may not use an account's slack. */
 export const LARGE_GROWTH_BYTES = MiB;
 /** Working memory of a write that the memory formula's reserve for load covers. */
-const WORKING_BYTES_FREE = 16 * MiB;
+const WORKING_BYTES_FREE = 64 * MiB;
+/**
+ * Part of a bound that `maxmemory` leaves out, except for strings and whole keys. Other types' bounds include a new
+ * block or a split node, which few writes cause, and a full cache would hold its ordinary writes for them.
+ */
+const RARE_GROWTH_BYTES = 8 * KiB;
+const EXACT_GROUPS: ReadonlySet<string> = new Set(['string', 'bitmap', 'generic']);
+/** Limit of a count, far above any room. Bounds may be so high that their sum would not be exact. */
+const SPENT_BYTES_MAX = 2 ** 50;
 
 /** Room under one limit. */
 export interface Account {
@@ -51,6 +59,11 @@ export interface Demand {
    * limits admit it whole while any room is left.
    */
   madeBytes: number;
+}
+
+interface Write {
+  readonly grows: Growth | undefined;
+  readonly group: string;
 }
 
 export type Verdict = 'run' | 'hold' | 'above-ceiling' | 'above-maxmemory';
@@ -145,14 +158,20 @@ export class Room implements MachinePart, State {
   }
 
   /** Sets `demand` for a write that is about to run. With `isCarried`, its arguments stand in the record. */
-  measure(spec: { readonly grows: Growth | undefined }, scene: Scene, args: Args, isCarried: boolean): Demand {
+  measure(spec: Write, scene: Scene, args: Args, isCarried: boolean): Demand {
     const { demand } = this;
     const growthBytes = (this.#growthBytes = this.#gauge.measure(spec, scene, args));
     const hasCarried = isCarried && growthBytes > 0;
     const sentBytes = (this.#sentBytes = hasCarried ? args.ends[args.count - 1]! - args.starts[0]! : 0);
     // The bound rounds a value up by an eighth, but the gate admits a command whose length fits.
-    demand.neededBytes = growthBytes - (sentBytes >>> 3) + Math.max(0, this.#gauge.workingBytes - WORKING_BYTES_FREE);
-    demand.madeBytes = hasCarried ? growthBytes - carriedBytes(args) : growthBytes;
+    demand.neededBytes = growthBytes - (sentBytes >>> 3);
+    demand.madeBytes = hasCarried ? 0 : growthBytes;
+    if (typeof spec.grows !== 'function') return demand;
+    // A value that comes in parts from another cluster has fitted there, and its parts cannot be sent another way.
+    if (spec.group !== 'holdfast') demand.neededBytes += Math.max(0, this.#gauge.workingBytes - WORKING_BYTES_FREE);
+    const ownBytes = carriedBytes(args);
+    const rareBytes = EXACT_GROUPS.has(spec.group) ? 0 : RARE_GROWTH_BYTES;
+    demand.madeBytes = Math.max(0, growthBytes - ownBytes - rareBytes) + (isCarried ? 0 : ownBytes);
     return demand;
   }
 
@@ -161,8 +180,9 @@ export class Room implements MachinePart, State {
     const { accounts } = this;
     for (let i = 0; i < accounts.length; i++) {
       const account = accounts[i]!;
-      if (account.scope === CEILING) account.spentBytes += this.#growthBytes;
-      else if (covers(account, db)) account.spentBytes += this.demand.madeBytes + this.#sentBytes;
+      if (!covers(account, db)) continue;
+      const bytes = account.scope === CEILING ? this.#growthBytes : this.demand.madeBytes + this.#sentBytes;
+      account.spentBytes = Math.min(account.spentBytes + bytes, SPENT_BYTES_MAX);
     }
   }
 
@@ -191,7 +211,7 @@ export class Room implements MachinePart, State {
   /** Asks the leader to look again, and to make room for a write of this entry if it can. */
   want(index: number, neededBytes: number): void {
     this.wantedIndex = index;
-    this.wantedBytes = Math.min(Math.max(this.wantedBytes, neededBytes), Number.MAX_SAFE_INTEGER);
+    this.wantedBytes = Math.min(Math.max(this.wantedBytes, neededBytes), SPENT_BYTES_MAX);
   }
 
   /** Stops the present record with this verdict. */

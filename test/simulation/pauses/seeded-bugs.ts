@@ -32,8 +32,8 @@ export const PAUSE_BUGS: readonly SeededBug[] = [
     'a write overtakes one that a pause has held back',
     OUT_OF_ORDER,
     RECORDS,
-    'pause.addHolder(record.node, record.boot);',
-    '',
+    'return false;\n    pause.addHolder(record.node, record.boot);',
+    'return false;',
   ),
   cutOverBug(
     'a cut-over succeeds although its pause has ended',
