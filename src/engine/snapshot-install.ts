@@ -44,6 +44,8 @@ export function inStartOrder<Snapshot extends { readonly index: number }>(
 export interface SnapshotInstaller extends AppliedSnapshotSource {
   /** True while the search for a snapshot is held up by an object store that is silent or fails. */
   readonly waitsForStore: boolean;
+  /** True after a search for a snapshot has found none although the store answers, until one is being loaded. */
+  readonly hasFoundNone: boolean;
   /**
    * Restores a snapshot that ends at `base` or later, chosen by `inStartOrder`, retrying until there is one. Calls `done`
    * later.
@@ -107,6 +109,8 @@ export class SnapshotInstall {
   /** Newest published snapshot. */
   #published: SnapshotReference | undefined;
   #confirming = false;
+  /** Entry that the state must reach which this node last looked for, at its start or to replace its data. */
+  #soughtIndex = 0;
 
   constructor(
     { machine, link, logger, installer }: InstallOptions,
@@ -132,10 +136,16 @@ export class SnapshotInstall {
     return this.#installer?.waitsForStore === true && !this.#machine.bootstrapped;
   }
 
+  /** Entry of which this node needs a snapshot, while it has no data and has found none; else 0. */
+  get missingIndex(): number {
+    return this.#installer?.hasFoundNone === true && !this.#machine.bootstrapped ? this.#soughtIndex : 0;
+  }
+
   /** Restores the state up to where the log begins, or shortens the replay of a whole log. */
   start({ startsBehind: base, previous, clock }: StartOptions): void {
     if (base === undefined || base.index === 0) return this.#installer && this.#shortcut.begin(this.#installer);
     this.#busy = true;
+    this.#soughtIndex = base.index;
     // The newest snapshot is the fastest way to catch up after a long absence, when pops are too old to go back. The
     // time of the crash is not stored, so that of the last entry stands in, although the cluster may have been idle.
     const mayPutBack = previous !== undefined && clock.wallMs() - previous.lastEntryMs <= ORPHAN_AGE_MS_MAX;
@@ -159,6 +169,7 @@ export class SnapshotInstall {
   /** Drops the data after `unload`, and gets those of the other members. See `SnapshotInstaller.skipTo`. */
   reload(mayCopy: () => boolean): void {
     const { appliedIndex: index, appliedTerm: term, timeMs } = this.#machine;
+    this.#soughtIndex = index;
     this.#machine.drop();
     this.#onDropped();
     must(this.#installer).skipTo({ index, term, timeMs }, mayCopy, (machine) => this.#done(machine));

@@ -84,6 +84,7 @@ import { StalledWriters } from './sessions/stalled-writers.ts';
 import { TurnAway } from './sessions/turn-away.ts';
 import { WatchTurns } from './sessions/watch-turns.ts';
 import { Shutdown } from './shutdown.ts';
+import { SnapshotWait } from './snapshot-wait.ts';
 import { REPLACE_TOPIC, Snapshots } from './snapshots.ts';
 import { Topology } from './topology.ts';
 import { VersionNews } from './version-news.ts';
@@ -273,7 +274,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#accessReports = new AccessReports(this, [eviction, ...caches]);
     config.onChange(() => this.#accessReports.review());
     this.policy = enginePolicyOf(this, { eviction, caches, ceiling });
-    this.services = [new RoomGrants(this, { eviction, caches, ceiling }), ...this.services];
+    this.services = [new RoomGrants(this, { eviction, caches, ceiling }), ...this.services, new SnapshotWait(this)];
     this.expiry = new Expiry(engine, entropy, clock, () => config.values['active-expire-effort']);
     this.memory = new MemoryGate(
       { eviction, caches, ceiling },

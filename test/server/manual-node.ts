@@ -385,6 +385,7 @@ export class ManualNode {
       ...(ManualNode.discard === undefined ? {} : { discard: ManualNode.discard }),
       installer: {
         waitsForStore: false,
+        hasFoundNone: false,
         start: ({ index }, done) => void this.restores.push({ index, done: (result) => done(result as Machine) }),
         restore: ({ index }, done, makeRoom) => void this.restores.push({ index, done, makeRoom }),
         skipTo: ({ index }, _mayCopy, done) =>

@@ -262,6 +262,7 @@ export class Snapshots {
       void life.engineThread.post(1 + this.#prng.unit() * this.profile.slowMs + extraMs(), task);
     return {
       waitsForStore: false,
+      hasFoundNone: false,
       start: (base, done, appliedIndex) => {
         const unanswered = life.machine.isDropped ? Infinity : unansweredIndex(life);
         this.#start(life, base, done, later, { appliedIndex, unanswered });

@@ -17,6 +17,7 @@ import { censusOf, clientsOf, type InfoClients } from './client-figures.ts';
 import type { MemberHealth } from './member-health.ts';
 import type { ProcessFacts, TlsFacts } from './process-facts.ts';
 import type { EventCounts, SlowCalls, ThreadTraffic } from './stats.ts';
+import { whyStranded } from '../snapshot-wait.ts';
 import { STORE_AWAY } from './waiting.ts';
 
 export interface InfoServer {
@@ -512,6 +513,7 @@ function raftOf({ availability, digests, divergence, engine, group, roles, servi
     isOut: engine.isOut,
     canServe: availability.canServe,
     waitingReason:
+      whyStranded({ services }) ??
       divergence.whyOut ??
       group.waitingReason ??
       engine.whyUnraised ??

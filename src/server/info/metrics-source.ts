@@ -4,6 +4,7 @@ import type { ServerHost } from '../host.ts';
 import type { Service } from '../service.ts';
 import { infoSource, type InfoSource } from './info-source.ts';
 import type { RequestLatency } from './request-latency.ts';
+import { whyStranded } from '../snapshot-wait.ts';
 import { NO_LEADER, STORE_AWAY } from './waiting.ts';
 
 export interface CommandLatency {
@@ -68,9 +69,9 @@ export function whyNotReady(server: ServerHost): string | undefined {
 }
 
 /** Returns why this node does not follow a leader and apply its log. */
-export function whyNotInSync({ divergence, engine, group }: ServerHost): string | undefined {
+export function whyNotInSync({ divergence, engine, group, services }: ServerHost): string | undefined {
   if (engine.logFailure !== undefined) return `the log of this node cannot be written: ${engine.logFailure.reason}`;
-  const stop = divergence.whyOut ?? stopsBefore(group.poison);
+  const stop = whyStranded({ services }) ?? divergence.whyOut ?? stopsBefore(group.poison);
   if (stop !== undefined) return stop;
   if (group.waitingReason !== undefined) return group.waitingReason;
   if (engine.snapshotInstall.waitsForStore) return STORE_AWAY;

@@ -13,6 +13,7 @@ import type { ServerHost } from '../host.ts';
 import { stopsBefore } from '../info/metrics-source.ts';
 import { sizeOf } from '../memory-gate.ts';
 import { subscribedError } from '../pubsub/client-feeds.ts';
+import { whyStranded } from '../snapshot-wait.ts';
 import type { ConnectionAdmission } from './connection-admission.ts';
 import { startTls } from './link-encryption.ts';
 import { keptNamesError, mayKeepManyNames } from './kept-names.ts';
@@ -32,6 +33,7 @@ type Host = Pick<
   | 'options'
   | 'profiles'
   | 'pubsub'
+  | 'services'
   | 'table'
   | 'topology'
 >;
@@ -180,7 +182,7 @@ export class CommandGate {
 
   get #loadingError(): string {
     const { divergence, engine, group } = this.#server;
-    const reason = divergence.whyOut ?? stopsBefore(group.poison) ?? engine.whyUnraised;
+    const reason = whyStranded(this.#server) ?? divergence.whyOut ?? stopsBefore(group.poison) ?? engine.whyUnraised;
     return reason === undefined ? group.explain(Errors.loading) : `LOADING ${reason}`;
   }
 

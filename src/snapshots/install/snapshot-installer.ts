@@ -112,6 +112,7 @@ export class StoredSnapshots implements SnapshotInstaller {
   #watch: StoreWatch | undefined;
   /** True during the pause after an attempt to start that has failed because of the store. */
   #retriesStore = false;
+  hasFoundNone = false;
   /** Last snapshot that this node has asked to replace, and the monotonic time of its first request. */
   #replaced = { index: 0, atMs: -Infinity };
 
@@ -178,8 +179,10 @@ export class StoredSnapshots implements SnapshotInstaller {
       try {
         const machine = await this.#newest(base, appliedIndex, failures);
         if (this.#rebuiltIndex === 0) this.#places.tidy(() => this.#places.removeRestored(base));
+        this.hasFoundNone = false;
         done(machine);
       } catch (thrown) {
+        this.hasFoundNone = !this.#retriesStore;
         const seconds = backoffMs(failures) / 1000;
         logger.error(
           { reason: errorText(thrown), seconds },
@@ -228,6 +231,7 @@ export class StoredSnapshots implements SnapshotInstaller {
     const attempt = async (failures: number): Promise<void> => {
       const errors: string[] = [];
       const machine = await this.#ofOthers(index, mayCopy, errors);
+      this.hasFoundNone = machine === undefined && !this.waitsForStore;
       if (machine !== undefined) return done(machine);
       if (failures % SKIP_LOG_EVERY === 0)
         logger.warn({ index, reason: errors.join('; ') }, 'the other members have not given this node their data yet');
@@ -625,6 +629,7 @@ export class StoredSnapshots implements SnapshotInstaller {
 
   async #load(candidate: Candidate, report: MachineReport = this.#options.report, onBytes?: OnBytes): Promise<Machine> {
     let isLoaded = false;
+    this.hasFoundNone = false;
     try {
       const machine = await this.#loader.load(candidate, report, onBytes);
       isLoaded = true;

@@ -322,6 +322,7 @@ describe('while the object store is away', () => {
     expect(installer.waitsForStore).toBe(false);
     const started = world.started(offer.index, installer);
     await vi.waitUntil(() => installer.waitsForStore, { interval: 1, timeout: 20_000 });
+    expect(installer.hasFoundNone).toBe(false);
     world.peer.isDown = false;
     await started;
     expect(installer.waitsForStore).toBe(false);
