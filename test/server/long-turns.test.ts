@@ -20,6 +20,26 @@ test('apply goes on between the sockets of one turn', () => {
   expect(writer.received).toBe(Array.from({ length: WRITES }, (_, i) => `:${i + 1}\r\n`).join(''));
 });
 
+test('a client is served while thousands are postponed, and those keep their order', () => {
+  const node = ManualNode.leader();
+  const { clock } = node;
+  const crowd = Array.from({ length: SOCKETS }, () => node.connect());
+  const late = node.connect();
+  const answered = (): boolean[] => crowd.map(({ received }) => received !== '');
+  clock.holdsTurns = true;
+  clock.monotonicMs = () => (clock.nowMs += 0.125);
+  for (const client of crowd) client.send('PING');
+  clock.oneTurn();
+  late.send('PING');
+  clock.oneTurn();
+  expect(late.received).toBe('+PONG\r\n');
+  expect(answered().indexOf(false)).toBeGreaterThan(0);
+  expect(answered().indexOf(false)).toBe(answered().lastIndexOf(true) + 1);
+  clock.holdsTurns = false;
+  clock.endTurn();
+  expect(answered()).not.toContain(false);
+});
+
 test('[busy-is-not-sick] consensus learns of each connection and each read, but not of the parts of a transaction', () => {
   const node = ManualNode.leader();
   const client = node.connect();

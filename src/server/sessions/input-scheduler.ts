@@ -1,7 +1,8 @@
 // Limits the time for clients' input in one turn of the event loop, apply not included: many busy clients, or code not
 // yet compiled, would hold up everyone else for tens of milliseconds. Owns the turn's time and the postponed sessions.
 //
-// What must hold: postponed sessions continue by themselves, once per turn, in order.
+// What must hold: postponed sessions continue by themselves, once per round, in order. A round of thousands takes
+// several turns, between which the sockets are polled.
 import type { Clock } from '../../base/interfaces/clock.ts';
 
 /** Time for input. It may be used twice between two polls of the sockets: for new input, and for input left before. */
@@ -13,7 +14,10 @@ export class InputScheduler<Input> {
   readonly #flush: () => void;
   #isOpen = false;
   #untilMs = 0;
+  /** Inputs that are still to run in the present round, the next one last, and those that wait for the next round. */
+  #round: Input[] = [];
   #left: Input[] = [];
+  #isScheduled = false;
 
   /** `run` continues with an input; `flush` sends a turn's replies. */
   constructor(clock: Clock, run: (input: Input) => void, flush: () => void) {
@@ -45,14 +49,24 @@ export class InputScheduler<Input> {
   /** Postpones an input until after the other sockets' input. */
   leave(input: Input): void {
     this.#left.push(input);
-    if (this.#left.length === 1) this.#clock.endOfTurn(this.#goOn);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#clock.endOfTurn(this.#goOn);
   }
 
   readonly #goOn = (): void => {
-    const left = this.#left;
-    this.#left = [];
-    this.#untilMs = this.#clock.monotonicMs() + TURN_MS;
-    for (const input of left) this.#run(input);
+    this.#isScheduled = false;
+    const endMs = this.#clock.monotonicMs() + TURN_MS;
+    // Only a round's first turn has time to spare. If each input could use up a turn, a round would take seconds.
+    this.#untilMs = this.#round.length === 0 ? endMs : -Infinity;
+    if (this.#round.length === 0) [this.#round, this.#left] = [this.#left.reverse(), this.#round];
+    do this.#run(this.#round.pop()!);
+    while (this.#round.length > 0 && this.#clock.monotonicMs() < endMs);
+    if (this.#round.length + this.#left.length > 0) this.#schedule();
     this.#flush();
   };
 }
