@@ -3,7 +3,8 @@
 import { MiB } from '../base/limits.ts';
 import { Key } from '../base/registry.ts';
 import { sha1Hex } from '../base/sha.ts';
-import type { IndexBounds } from './growth/gauge.ts';
+import type { Handle, ValueType } from '../store/keyspace/types.ts';
+import type { Gauge } from './growth/gauge.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from './machine-part.ts';
 import type { Stamps } from './stamps.ts';
 
@@ -16,6 +17,16 @@ type Moment = Parameters<Stamps['changed']>[0];
 
 const bytesOf = (name: string, text: string | undefined): number =>
   text === undefined ? 0 : ENTRY_BYTES + name.length + text.length;
+
+/** Bounds on what the indexes add for a change of the key at argument `i`, in database 0. */
+export interface IndexBounds {
+  /** The arguments [from, to) go into the value: a hash's fields and values, or JSON texts at `places` places. */
+  ofArguments(gauge: Gauge, type: ValueType, i: number, from: number, to: number, places: number): number;
+  /** The key gets the value of another. */
+  ofValue(gauge: Gauge, i: number, source: Handle): number;
+  /** The key gets a value with so many bytes of unknown texts. */
+  ofBytes(gauge: Gauge, type: ValueType, i: number, textBytes: number): number;
+}
 
 export class Definitions implements MachinePart {
   readonly #stamps: Stamps;
@@ -82,3 +93,9 @@ const isEntry = (value: unknown): value is [string, string] =>
   Array.isArray(value) && value.length === 2 && value.every((text) => typeof text === 'string');
 
 export const DEFINITIONS = new Key<Definitions>('definitions');
+
+/** Returns undefined if no index covers the database. */
+export function indexesOf(gauge: Gauge, db = gauge.db): IndexBounds | undefined {
+  const definitions = db.number === 0 ? gauge.parts.get(DEFINITIONS) : undefined;
+  return definitions?.texts.size === 0 ? undefined : definitions?.bounds;
+}

@@ -7,6 +7,7 @@ import { EndOfInput, RdbInput } from '../../store/rdb/input.ts';
 import { FOOTER_BYTES, payloadVersion } from '../../store/rdb/payload-footer.ts';
 import { OLDER_PARTS, type RdbPart, SNAPSHOT_PARTS, ValueWalk } from '../../store/rdb/walk.ts';
 import { Steps } from '../common/visits.ts';
+import { indexesOf } from '../definitions.ts';
 import type { Gauge } from '../growth/gauge.ts';
 import { allocated, ELEMENT_BYTES, KEY_BYTES } from '../growth/sizes.ts';
 import { Tally } from '../growth/values.ts';
@@ -152,7 +153,7 @@ export function restoring(gauge: Gauge): number {
   const { definition, tally } = survey;
   gauge.visit((tally.strings + tally.numbers) * Steps.lookup);
   gauge.borrow(bytes + tally.textBytes);
-  return bytes + ((definition && gauge.indexesOf()?.ofBytes(gauge, definition.type, 1, tally.textBytes)) ?? 0);
+  return bytes + ((definition && indexesOf(gauge)?.ofBytes(gauge, definition.type, 1, tally.textBytes)) ?? 0);
 }
 
 /** Bounds the keys of an RDB file that Holdfast has written, in the arguments from `first` on. */

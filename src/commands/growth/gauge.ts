@@ -8,11 +8,14 @@
 // - A bound takes any arguments of the right arity. A call that will fail may have any bound.
 // - Nothing is credited for what a write overwrites: a snapshot may still hold that.
 import { must } from '../../base/assert.ts';
+import type { Registry } from '../../base/registry.ts';
+import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
+import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Database } from '../../store/keyspace/database.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import type { Handle, ValueType } from '../../store/keyspace/types.ts';
-import type { CommandContext } from '../context.ts';
-import { DEFINITIONS } from '../definitions.ts';
+import type { MachinePart } from '../machine-part.ts';
 import { carriedBytes } from './sizes.ts';
 
 /** Returns the most bytes by which a write can grow the machine, beyond `carriedBytes` of its arguments. */
@@ -27,18 +30,24 @@ export type Bound = (gauge: Gauge) => number;
 export type Growth = 'never' | 'carried' | 'called' | Bound;
 
 /** Fields of CommandContext that a bound depends on. */
-export type Scene = Readonly<
-  Pick<CommandContext, 'keyspace' | 'settings' | 'db' | 'old' | 'overMs' | 'parts' | 'scripting'>
->;
+export interface Scene {
+  readonly keyspace: Keyspace;
+  readonly settings: ReplicatedSettings;
+  readonly db: Database;
+  readonly old: Old;
+  readonly overMs: number;
+  readonly parts: Registry<MachinePart>;
+  readonly scripting: { readonly table: Writes } | undefined;
+}
 
-/** Bounds on what the indexes add for a change of the key at argument `i`, in database 0. */
-export interface IndexBounds {
-  /** The arguments [from, to) go into the value: a hash's fields and values, or JSON texts at `places` places. */
-  ofArguments(gauge: Gauge, type: ValueType, i: number, from: number, to: number, places: number): number;
-  /** The key gets the value of another. */
-  ofValue(gauge: Gauge, i: number, source: Handle): number;
-  /** The key gets a value with so many bytes of unknown texts. */
-  ofBytes(gauge: Gauge, type: ValueType, i: number, textBytes: number): number;
+interface Declared {
+  readonly grows: Growth | undefined;
+}
+
+/** Part of CommandTable that finds the bound of an inner write. */
+interface Writes {
+  lookup(args: Args): Declared | undefined;
+  argumentsError(spec: Declared, args: Args): string | undefined;
 }
 
 /** Deepest nesting of writes that nodes send: a step has parts, and a part is a command. */
@@ -51,10 +60,10 @@ const RECORD_STEPS_MAX = 250_000_000;
 
 export class Gauge {
   /** State and arguments of the write that is being measured. */
-  keyspace!: Scene['keyspace'];
-  settings!: Scene['settings'];
+  keyspace!: Keyspace;
+  settings!: ReplicatedSettings;
   db!: Database;
-  old!: Scene['old'];
+  old!: Old;
   overMs = 0;
   args!: Args;
   /**
@@ -69,8 +78,12 @@ export class Gauge {
   #scene!: Scene;
   #depth = 0;
 
+  get parts(): Registry<MachinePart> {
+    return this.#scene.parts;
+  }
+
   /** Returns the most bytes by which the write can grow the machine, and sets `workingBytes`. 0 for other commands. */
-  measure({ grows }: { readonly grows: Growth | undefined }, scene: Scene, args: Args): number {
+  measure({ grows }: Declared, scene: Scene, args: Args): number {
     this.workingBytes = 0;
     if (typeof grows !== 'function') return grows === 'carried' ? carriedBytes(args) : 0;
     const { recordNumber } = scene.keyspace;
@@ -91,7 +104,7 @@ export class Gauge {
   measureInner(args: Args, db: Database): number {
     const { table } = must(this.#scene.scripting, 'the machine has a table of commands');
     const spec = table.lookup(args);
-    return spec?.class !== 'write' || table.argumentsError(spec, args) !== undefined
+    return spec === undefined || table.argumentsError(spec, args) !== undefined
       ? 0
       : this.measureAs(spec.grows, args, db);
   }
@@ -124,13 +137,6 @@ export class Gauge {
   findOf(type: ValueType, i: number): Handle {
     const key = this.find(i);
     return key !== 0 && this.keyspace.type(key) === type ? key : 0;
-  }
-
-  /** Returns undefined if no index covers the database. */
-  indexesOf(db: Database = this.db): IndexBounds | undefined {
-    if (db.number !== 0) return undefined;
-    const definitions = this.#scene.parts.get(DEFINITIONS);
-    return definitions.texts.size === 0 ? undefined : definitions.bounds;
   }
 
   /** Adds to `workingBytes`. */

@@ -3,6 +3,7 @@ import { ValueType, type Handle } from '../../store/keyspace/types.ts';
 import { PACKED_BYTES_MAX } from '../../store/keyspace/value-kinds.ts';
 import type { Footprint, ValueOutput } from '../../store/keyspace/value-type.ts';
 import { Steps } from '../common/visits.ts';
+import { indexesOf } from '../definitions.ts';
 import type { Gauge } from './gauge.ts';
 import { allocated, carriedBytes, elementsBytes, roundingBytes, SPLIT_BYTES, tableGainBytes } from './sizes.ts';
 
@@ -82,7 +83,7 @@ export function copyBytes(gauge: Gauge, key: Handle): number {
 
 /** Returns what the indexes add if the key at argument `i` gets this value, which may be 0. */
 export const indexedBytes = (gauge: Gauge, i: number, source: Handle, db = gauge.db): number =>
-  source === 0 ? 0 : (gauge.indexesOf(db)?.ofValue(gauge, i, source) ?? 0);
+  source === 0 ? 0 : (indexesOf(gauge, db)?.ofValue(gauge, i, source) ?? 0);
 
 /** Returns the memory that a collection's table, and a sorted set's tree, take at once for one more element. */
 const gainBytes = (type: ValueType, count: number): number =>

@@ -1,5 +1,6 @@
 // Bounds on the growth of hashes.
 import { ValueType } from '../../store/keyspace/types.ts';
+import { indexesOf } from '../definitions.ts';
 import type { Gauge } from '../growth/gauge.ts';
 import { allocated, roundingBytes, tableGainBytes } from '../growth/sizes.ts';
 import { addingBytes, unpackingBytes } from '../growth/values.ts';
@@ -10,7 +11,7 @@ import { hashesOf } from './values.ts';
 const INTEGER_BYTES_MAX = 20;
 
 const indexing = (gauge: Gauge): number =>
-  gauge.indexesOf()?.ofArguments(gauge, ValueType.hash, 1, 2, gauge.args.count, 1) ?? 0;
+  indexesOf(gauge)?.ofArguments(gauge, ValueType.hash, 1, 2, gauge.args.count, 1) ?? 0;
 
 function adding(gauge: Gauge, valueBytesMax: number): number {
   const [key, added] = [gauge.findOf(ValueType.hash, 1), (gauge.args.count - 2) >>> 1];

@@ -1,4 +1,5 @@
 // No write grows a machine by more than it declares, and its bound is the same whatever the machine's history.
+// Tier: ci
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
@@ -197,7 +198,7 @@ test('RESTORE has a bound for each type that a payload may have', () => {
     }
 });
 
-test('one entry gives many strings no more spare room than its ration', () => {
+test('an entry gives many strings no more spare room than its ration', () => {
   const machines = newMachines();
   for (let i = 0; i < 16; i++) machines.run(['SET', `k${i}`, filler(MiB)]);
   const script = "for i = 0, 15 do redis.call('APPEND', 'k' .. i, 'x') end";

@@ -1,4 +1,5 @@
 // The bound of a write covers what the indexes of its key then add.
+// Tier: ci
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';

@@ -1,4 +1,5 @@
 // The bounds of the steps of a slot move and of a standby's copy cover the values that they bring.
+// Tier: ci
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';

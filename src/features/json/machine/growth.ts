@@ -1,5 +1,6 @@
 // Bounds on the growth of JSON documents.
 import { RECORD_WORK_MAX } from '../../../base/limits.ts';
+import { indexesOf } from '../../../commands/definitions.ts';
 import type { Gauge } from '../../../commands/growth/gauge.ts';
 import { roundingBytes } from '../../../commands/growth/sizes.ts';
 import type { Args } from '../../../resp/args.ts';
@@ -84,9 +85,14 @@ function putting(gauge: Gauge, i: number, from: number, to: number, places: numb
   const placeBytes = packedBytes(args, from, to, isRounded) + args.length(i + 1);
   const added = Math.min(places * placeBytes, DOCUMENT_BYTES_MAX);
   gauge.borrow(COPIES * (before + added));
-  const indexed = gauge
-    .indexesOf()
-    ?.ofArguments(gauge, JSON_TYPE, i, from, to, Math.min(places, added / placeBytes + 1));
+  const indexed = indexesOf(gauge)?.ofArguments(
+    gauge,
+    JSON_TYPE,
+    i,
+    from,
+    to,
+    Math.min(places, added / placeBytes + 1),
+  );
   // The texts themselves are carried.
   return Math.max(0, added - (args.end(to - 1) - args.start(from))) + roundingBytes(before + added) + (indexed ?? 0);
 }

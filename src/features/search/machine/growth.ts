@@ -4,9 +4,8 @@
 // Two things are left to each node, which judges its indexes by the ceiling while they grow (server/indexes.ts): the fill
 // of a new index, whose size only the fill can tell; and the pages that an index takes ahead for many documents.
 import { ByteWriter, compareWithText } from '../../../base/byte-writer.ts';
-import { Steps } from '../../../commands/common/visits.ts';
-import type { Definitions } from '../../../commands/definitions.ts';
-import type { Gauge, IndexBounds } from '../../../commands/growth/gauge.ts';
+import type { Definitions, IndexBounds } from '../../../commands/definitions.ts';
+import type { Gauge } from '../../../commands/growth/gauge.ts';
 import { allocated } from '../../../commands/growth/sizes.ts';
 import { spanAt } from '../../../commands/arguments.ts';
 import { hashesOf } from '../../../commands/hash/values.ts';
@@ -42,6 +41,8 @@ const NUMBER_BYTES = 56;
 const DIMENSION_BYTES = 2;
 const JSON_DIMENSION_BYTES = 11;
 const VECTOR_BYTES = 128;
+/** Bytes of a text that are scanned for one unit of `Gauge.visit`. */
+const SCANNED_BYTES_PER_UNIT = 12;
 
 const isLetterOrDigit = (byte: number): boolean => ((byte | 0x20) - 0x61) >>> 0 < 26 || (byte - 0x30) >>> 0 < 10;
 
@@ -151,7 +152,7 @@ export class IndexGrowth implements IndexBounds {
     return sumOver(gauge, schemas, i, (field) => {
       const value = hashesOf(keyspace).find(source, field.field, 0, field.field.length);
       if (value === undefined) return 0;
-      gauge.visit((value.end - value.start) * Steps.scannedByte);
+      gauge.visit((value.end - value.start) / SCANNED_BYTES_PER_UNIT);
       return textBytes(field, value);
     });
   }
