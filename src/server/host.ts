@@ -362,6 +362,11 @@ export interface ServerHost extends ServerApi {
   /** Longest pauses of the two threads; undefined in a simulated node. */
   readonly stalls: NodeStalls | undefined;
   readonly forecasts: ReplyForecasts;
+  readonly replyTurns: {
+    readonly areTaken: boolean;
+    stalls(session: SessionView, bytes: number): boolean;
+    closed(session: SessionView): void;
+  };
   readonly clientMemory: {
     /** Length above which a reply is refused. */
     readonly replyBytesMax: number;

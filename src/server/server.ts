@@ -77,6 +77,7 @@ import { Gates } from './sessions/gates.ts';
 import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { ReplyForecasts } from './sessions/reply-forecast.ts';
+import { ReplyTurns } from './sessions/reply-turns.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
@@ -142,6 +143,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly checks = new ActiveList<CommandCheck>();
   readonly gates: Gates = new Gates(this);
   readonly forecasts: ReplyForecasts = new ReplyForecasts(this);
+  readonly replyTurns: ReplyTurns<Session> = new ReplyTurns(this, (session) => {
+    this.inputScheduler.open();
+    this.guard(session, () => session.input.run());
+  });
   readonly observers = new ActiveList<ApplyObserver>();
   readonly availability: Availability;
   readonly turnAway: TurnAway = new TurnAway(this);
@@ -686,6 +691,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.serveWokenReads();
     this.blocked.settle();
     this.blocked.unclaimed.send();
+    this.replyTurns.serve();
     this.writers.serve();
     if (this.#resuming.length > 0) this.inputScheduler.open();
     while (this.#resuming.length > 0) {

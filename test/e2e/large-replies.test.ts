@@ -23,7 +23,10 @@ async function start(): Promise<{ cluster: Cluster; leader: TestNode; follower: 
   const cluster = await startCluster({ directives: ['--memory-limit', '512mb', '--election-timeout-ms', '3000'] });
   const leader = await cluster.leader();
   await leader.ask('SET', 'big', 'v'.repeat(MiB));
-  return { cluster, leader, follower: (await cluster.followers())[0]! };
+  const follower = (await cluster.followers())[0]!;
+  // Cold code takes a pipeline in small pieces, each of which fits into memory.
+  await replyBytes(follower, [...repeated(5000, SET, ['GET', 'a']), ...repeated(20_000, ['GET', 'a'])]);
+  return { cluster, leader, follower };
 }
 
 /** Sends the commands and QUIT, and reads at full speed. Returns the length of the commands' replies. */
@@ -54,7 +57,7 @@ describe('a gigabyte of replies is answered within the limit', () => {
 
   test.for<[string, number, Command[]]>([
     ['reads between writes', 100, repeated(10, SET, GET)],
-    ['one read', 1000, [SET, GET]],
+    ['one read behind a write', 1000, [SET, GET]],
   ])('%s, on each of %d connections', async ([, connections, commands], context) => {
     needs(context, 'procfs');
     const { cluster, follower } = await start();

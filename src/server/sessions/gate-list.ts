@@ -21,7 +21,10 @@ export interface GatedSession extends SessionView {
     isGateOpen(): boolean;
   };
   readonly reads: { readonly heldBytes: number; stallsWrite(): boolean };
-  readonly forecast: { stalls(spec: CommandSpec, args: Args): boolean };
+  readonly forecast: {
+    stalls(spec: CommandSpec, args: Args): boolean;
+    stallsRead(spec: CommandSpec, args: Args): boolean;
+  };
   readonly runner: { stalls(spec: CommandSpec | undefined): boolean; awaitsCounts(): boolean };
   readonly tries: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
   readonly catchUp: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
@@ -50,7 +53,7 @@ export type GateDeclaration = {
 
 export type GateHost = Pick<
   ServerHost,
-  'access' | 'accounts' | 'checks' | 'clientMemory' | 'engine' | 'memory' | 'pause' | 'writers'
+  'access' | 'accounts' | 'checks' | 'clientMemory' | 'engine' | 'memory' | 'pause' | 'replyTurns' | 'writers'
 >;
 
 const isExec = (spec: CommandSpec): boolean => spec.name === 'exec';
@@ -72,6 +75,13 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
       const { budget } = server.clientMemory;
       return !order.idle && reads.heldBytes + order.readyBytes > budget.allowanceBytes && budget.isCrowded;
     },
+  },
+  {
+    name: 'reply-size',
+    stage: 'accepted',
+    wakesLate: true,
+    concerns: (spec) => spec.class === 'read' || isExec(spec),
+    stalls: (session, spec, args) => server.replyTurns.areTaken && session.forecast.stallsRead(spec, args),
   },
   {
     name: 'publish',

@@ -7,7 +7,7 @@
 //
 // What must hold:
 // - A forecast only decides when a write is sent. If it was too low, the limits on unsent replies hold.
-// - A held write is woken by a reply of its own connection, or by the end of another connection's forecast.
+// - A held write is woken by a reply of its own connection, by the end of another's forecast, or at its turn.
 // - The forecast of a command ends when it blocks, since it would keep other connections waiting.
 import { KiB, MiB } from '../../base/limits.ts';
 import type { ReplyMode } from '../../commands/api.ts';
@@ -17,12 +17,11 @@ import type { Engine } from '../../engine/engine.ts';
 import { Args } from '../../resp/args.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import type { Database } from '../../store/keyspace/database.ts';
+import { SHORT_REPLY_BYTES } from './reply-turns.ts';
 
 /** Bytes of replies that may be expected for one connection, and for all. One further write may exceed each. */
 export const CONNECTION_FORECAST_BYTES = 4 * MiB;
 export const NODE_FORECAST_BYTES = 16 * MiB;
-/** Bytes that a connection may expect whatever the others do. */
-const ALLOWANCE_BYTES = 16 * KiB;
 /** Size of keys below which their replies are left out. The limit on writes under way bounds their sum. */
 const SMALL_BYTES = KiB;
 /** First guess for a command whose keys say nothing about its reply. */
@@ -40,6 +39,11 @@ export class ReplySize {
 
   constructor(guessBytes: number) {
     this.bytes = guessBytes;
+  }
+
+  /** Length without the first guess, for a read that may run at once and so settles the matter. */
+  get knownBytes(): number {
+    return this.#isMeasured ? this.bytes : 0;
   }
 
   /** A length of 0 stands for a reply that was not written, or was sent in between. */
@@ -159,8 +163,14 @@ interface Expected {
 export interface ForecastSession {
   readonly db: number;
   readonly replyMode: ReplyMode;
-  readonly transaction: { readonly queued: Queue };
+  readonly traffic: { readonly commands: number };
+  readonly writer: { readonly pendingBytes: number };
+  readonly transaction: { readonly active: boolean; readonly hasWrite: boolean; readonly queued: Queue };
+  /** Returns whether a reply of this length must wait for the budget of connections (reply-turns.ts). */
+  waitsForTurn(bytes: number): boolean;
+  countOutput(): void;
   readonly order: {
+    readonly idle: boolean;
     readonly pendingWrites: number;
     expectedBehindLastWrite(leastBytes: number, enoughBytes: number): number;
   };
@@ -178,6 +188,8 @@ export class ReplyForecast {
   #nextBytes = 0;
   #nextSize: ReplySize | undefined;
   #nextWriteBytes = 0;
+  /** Read that `stallsRead` has let pass, with its number among the connection's commands. */
+  #read: { readonly size: ReplySize; readonly command: number; readonly bytesBefore: number } | undefined;
 
   constructor(session: ForecastSession, node: ReplyForecasts) {
     this.#session = session;
@@ -197,7 +209,28 @@ export class ReplyForecast {
     if (this.#nextBytes === 0) return false;
     const bytes = this.#expectedBytes + this.#nextBytes;
     if (this.#expectedBytes + readsBytes > 0 && bytes > CONNECTION_FORECAST_BYTES) return true;
-    return bytes > ALLOWANCE_BYTES && this.#node.isFull;
+    return (bytes > SHORT_REPLY_BYTES && this.#node.isFull) || this.#session.waitsForTurn(this.#nextBytes);
+  }
+
+  /** Returns whether a read, or the EXEC of reads, must wait for its turn. One behind other replies is judged later. */
+  stallsRead(spec: CommandSpec, args: Args): boolean {
+    const { order, traffic, transaction, writer } = this.#session;
+    const isExec = spec.name === 'exec';
+    if (!order.idle || transaction.active !== isExec || transaction.hasWrite) return false;
+    const size = this.#sizeOf(spec, args, isExec ? transaction.queued : undefined);
+    if (size === undefined) return false;
+    if (this.#session.waitsForTurn(size.knownBytes)) return true;
+    this.#read = { size, command: traffic.commands + 1, bytesBefore: writer.pendingBytes };
+    return false;
+  }
+
+  /** Measures the reply of a read that has run without waiting, if `stallsRead` was asked about it. */
+  ranAtOnce(): void {
+    const read = this.#read;
+    if (read === undefined) return;
+    this.#read = undefined;
+    const { traffic, writer } = this.#session;
+    if (read.command === traffic.commands) read.size.measured(writer.pendingBytes - read.bytesBefore);
   }
 
   #sizeOf(spec: CommandSpec, args: Args, queue: Queue | undefined): ReplySize | undefined {
@@ -222,6 +255,8 @@ export class ReplyForecast {
     if (this.#expectedBytes === 0 || this.#expected[0]!.sequence !== sequence) return;
     const { bytes, size } = this.#expected.shift()!;
     size?.measured(replyBytes);
+    // The writes that are woken now must see these replies in the budget.
+    if (bytes > SHORT_REPLY_BYTES) this.#session.countOutput();
     this.#expectedBytes -= bytes;
     this.#node.release(bytes);
   }

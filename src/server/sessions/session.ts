@@ -200,6 +200,18 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.#server.resumeSoon(this);
   }
 
+  get areTurnsTaken(): boolean {
+    return this.#server.replyTurns.areTaken;
+  }
+
+  waitsForTurn(bytes: number): boolean {
+    return this.#server.replyTurns.stalls(this, bytes);
+  }
+
+  countOutput(): void {
+    this.#server.clientMemory.count(this, this.holding.inputBytes);
+  }
+
   /** Sets how much may wait for the kernel, and continues if commands waited for that. */
   allowOutput(bytes: number): void {
     this.outputAllowance = bytes;
@@ -460,6 +472,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.#state = transitionToClosed(this.#state);
     this.input.closed();
     this.forecast.closed();
+    this.#server.replyTurns.closed(this);
   }
 
   get info(): ClientInfo {

@@ -15,6 +15,7 @@ import type { ReadTicket } from '../../engine/reads.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ReplySize } from './reply-forecast.ts';
 import type { ReplyOrder } from './reply-order.ts';
+import { SHORT_REPLY_BYTES } from './reply-turns.ts';
 
 export const LINEARIZABLE: ReadConsistency = { kind: 'linearizable' };
 
@@ -32,6 +33,7 @@ export interface Ticket {
 
 export interface WaitingReadsHost {
   readonly engine: Engine;
+  readonly forecast: { ranAtOnce(): void };
   readonly traffic: Readonly<ClientTraffic>;
   /** Bytes of input up to the end of the command being dispatched, or more. */
   readonly commandEndBytes: number;
@@ -54,6 +56,11 @@ export interface WaitingReadsHost {
   readonly isOutputOverrun: boolean;
   /** Has `resume` called once the connection may have room for output. */
   awaitRoom(): void;
+  /** True while large replies wait for the budget of connections. `waitsForTurn` has `resume` called later. */
+  readonly areTurnsTaken: boolean;
+  waitsForTurn(bytes: number): boolean;
+  /** Tells the budget of a long reply at once: one apply may run the reads of all connections. */
+  countOutput(): void;
 }
 
 /** Memory of a waiting read beside its command: its closures, and as much again until they are collected. */
@@ -87,6 +94,8 @@ export class WaitingReads {
   heldBytes = 0;
   /** True while the next reply is that of a read which waits only for room for output. */
   waitForRoom = false;
+  /** True while it is that of a large read which waits only for its turn. */
+  #waitForTurn = false;
 
   constructor(host: WaitingReadsHost, order: ReplyOrder) {
     this.#host = host;
@@ -95,14 +104,14 @@ export class WaitingReads {
 
   /** Returns whether a write must wait. The ticket is then hurried, so that the write may still join the open batch. */
   stallsWrite(): boolean {
-    if (this.#unresolved === 0) return this.waitForRoom;
+    if (this.#unresolved === 0) return this.waitForRoom || this.#waitForTurn;
     this.#host.engine.reads.hurry();
     return true;
   }
 
   /** Runs the reads that have waited for room, as far as there is some now. */
   resume(): void {
-    if (this.waitForRoom) this.#order.advance();
+    if (this.waitForRoom || this.#waitForTurn) this.#order.advance();
   }
 
   /** Requires a new admission: a new run over the input begins, or a command may have changed what reads may see. */
@@ -156,6 +165,7 @@ export class WaitingReads {
   ranAtOnce(): void {
     this.sent++;
     this.answered++;
+    this.#host.forecast.ranAtOnce();
     this.#host.sawState();
   }
 
@@ -203,6 +213,7 @@ export class WaitingReads {
     let deleting = false;
     let failure: string | undefined;
     let expected: ReplySize | undefined;
+    const expectedBytes = silent || size === undefined ? undefined : () => (expected = size())?.bytes ?? 0;
     const giveUp = (error: string): void => {
       this.answered++;
       this.heldBytes -= READ_BYTES + commandBytes;
@@ -223,7 +234,7 @@ export class WaitingReads {
     if (judged) waitForDeletion();
     const run = (): boolean => {
       const hasWaitedForRoom = this.waitForRoom;
-      this.waitForRoom = false;
+      this.waitForRoom = this.#waitForTurn = false;
       if (deleting) return false;
       // A snapshot may contain the later writes, and the state before them is gone.
       const isOvertaken = order.sent > after && host.engine.takeovers !== takeovers;
@@ -252,6 +263,11 @@ export class WaitingReads {
           return true;
         }
       }
+      if (!silent && order.sent === after && host.areTurnsTaken) {
+        expected = size?.();
+        this.#waitForTurn = host.waitsForTurn(expected?.knownBytes ?? 0);
+        if (this.#waitForTurn) return false;
+      }
       const timeMs = order.sent > after ? machine.timeMs : judged ? waiting : waiting.ticket.timeMs;
       const reply = host.writerFor(silent, protocol);
       const bytesBefore = reply.pendingBytes ?? 0;
@@ -259,7 +275,9 @@ export class WaitingReads {
         waitForDeletion();
         return false;
       }
-      expected?.measured((reply.pendingBytes ?? 0) - bytesBefore);
+      const replyBytes = (reply.pendingBytes ?? 0) - bytesBefore;
+      expected?.measured(replyBytes);
+      if (replyBytes > SHORT_REPLY_BYTES) host.countOutput();
       this.answered++;
       this.heldBytes -= READ_BYTES + commandBytes;
       host.sawState();
@@ -267,7 +285,6 @@ export class WaitingReads {
     };
     this.sent++;
     this.heldBytes += READ_BYTES + commandBytes;
-    const expectedBytes = silent || size === undefined ? undefined : () => (expected = size())?.bytes ?? 0;
     order.wait({ after, run, giveUp, isDeleting: () => deleting, expectedBytes });
   }
 }

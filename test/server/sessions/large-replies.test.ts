@@ -126,6 +126,30 @@ describe('many connections with a large reply each', () => {
     expect(clients.map((client) => client.take().length)).toEqual(clients.map(() => BULK_BYTES));
   });
 
+  test.each<['leader' | 'follower', Command[]]>([
+    ['leader', [GET]],
+    ['follower', [GET]],
+    ['leader', [['MULTI'], GET, ['EXEC']]],
+    ['leader', [GETEX]],
+  ])('stay near the budget on a %s with %j, while short replies pass', (role, commands) => {
+    const node = nodeWith(role, ['SET', 'big', VALUE]);
+    const { clientMemory } = node.server;
+    vi.spyOn(node.server.ceiling, 'budgetBytes').mockReturnValue(8 * MiB);
+    clientMemory.renew();
+    const clients = Array.from({ length: CONNECTIONS }, () => sendUnread(node, commands));
+    settle(node);
+    const unsentBytes = (): number => clients.reduce((sum, { bufferedBytes }) => sum + bufferedBytes, 0);
+    const other = node.connect();
+    other.send('STRLEN big', 'INCR n');
+    settle(node);
+    expect(other.take()).toBe(`:${MiB}\r\n:1\r\n`);
+    for (const client of clients) {
+      expect(unsentBytes()).toBeLessThan(11 * MiB + (commands[0] === GETEX ? NODE_FORECAST_BYTES : 0));
+      expect(client.drain()).toBeGreaterThanOrEqual(BULK_BYTES);
+      settle(node);
+    }
+  });
+
   test('do not wait for one that has closed, or that is blocked', () => {
     const node = nodeWith('leader', ['XADD', 's', '*', 'f', VALUE], ['XGROUP', 'CREATE', 's', 'g', '$']);
     const [blocked, closed] = [node.connect(), node.connect()];
