@@ -58,11 +58,11 @@ export class ClientBacklog {
 
   /**
    * Returns true if a client with `own` writes under way must wait for answers before it sends more, like `waiting`
-   * others.
+   * others. `share` is the part of the limit that this node's clients may use.
    */
-  stalls(own: number, waiting: number): boolean {
+  stalls(own: number, waiting: number, share: number): boolean {
     if (own < ALWAYS) return false;
-    const recordsMax = (AHEAD_MS + Math.min(this.#syncMs, SYNC_MS_MAX)) / this.recordMs;
+    const recordsMax = (share * (AHEAD_MS + Math.min(this.#syncMs, SYNC_MS_MAX))) / this.recordMs;
     return this.underWay >= recordsMax && own >= recordsMax / (waiting + 1);
   }
 }

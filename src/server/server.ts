@@ -745,6 +745,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
       this.engine.requests.keepRoomFor(this.snapshots.needs);
     this.group.cron(now);
     this.alerts.cron(now);
+    this.writers.shares.cron(now);
     this.ceiling.cron(now);
     this.profiles.cron(now);
     this.scriptCeiling.cron();

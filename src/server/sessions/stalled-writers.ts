@@ -8,6 +8,7 @@
 // What must hold:
 // - Under way are at most two windows, the bypass, and one write beyond each, whatever the number of connections.
 // - The window counts neither the bypass nor other members' writes, so that they cannot starve the queue.
+//   WriterShares shrinks it while another member has more writers.
 // - `serve` looks only at the writers to whom it gives a turn.
 import { ITEM_BYTES } from '../../base/held-bytes.ts';
 import { KiB, MiB } from '../../base/limits.ts';
@@ -15,8 +16,9 @@ import type { ServerHost } from '../host.ts';
 import type { GatedSession } from './gate-list.ts';
 import type { Gates } from './gates.ts';
 import type { SessionView } from './session-view.ts';
+import { WriterShares } from './writer-shares.ts';
 
-type Host = Pick<ServerHost, 'engine' | 'guard' | 'inputScheduler' | 'monotonicMs' | 'options'> & {
+type Host = Pick<ServerHost, 'engine' | 'guard' | 'inputScheduler' | 'monotonicMs' | 'options' | 'questions'> & {
   readonly gates: Gates;
 };
 
@@ -42,7 +44,8 @@ export class StalledWriters {
   readonly #queue: ReadonlySet<GatedSession>;
   readonly #pipelines: ReadonlySet<SessionView>;
   readonly #turns = new WeakMap<SessionView, Turn>();
-  readonly #windowBytesMax: number;
+  readonly shares: WriterShares;
+  #windowBytesMax = WINDOW_BYTES;
   #windowRecordsMax = TURN_RECORDS;
   /** Writes under way, as of the last `serve`, and those admitted since. */
   #windowRecords = 0;
@@ -56,7 +59,7 @@ export class StalledWriters {
     this.#server = server;
     this.#queue = server.gates.heldBy('log');
     this.#pipelines = server.gates.heldBy('pipeline');
-    this.#windowBytesMax = server.options.writeWindowBytes ?? WINDOW_BYTES;
+    this.shares = new WriterShares(server);
   }
 
   /** Returns whether a write of this size must wait for a turn. The writer's present turn is then over. */
@@ -69,7 +72,7 @@ export class StalledWriters {
   /** Returns whether a long pipeline must wait for some of its answers (src/engine/client-backlog.ts). */
   isTooFarAhead(session: SessionView): boolean {
     const others = this.#pipelines.size - Number(session.heldBy === 'pipeline');
-    return this.#server.engine.backlog.stalls(session.order.pendingWrites, others);
+    return this.#server.engine.backlog.stalls(session.order.pendingWrites, others, this.shares.own);
   }
 
   /** Counts a write that has passed all gates. */
@@ -133,15 +136,18 @@ export class StalledWriters {
    * shrink as the whole backlog has. That is right on average, and exact once nothing is under way.
    */
   #measure(): void {
-    const { engine } = this.#server;
+    const { engine, options } = this.#server;
     const { underWay, settled, recordMs } = engine.backlog;
     const done = Math.max(0, settled - this.#settled);
     this.#settled += done;
-    const share = underWay === 0 ? 0 : underWay / (underWay + done);
+    const left = underWay === 0 ? 0 : underWay / (underWay + done);
     const bytes = engine.unappliedBytes();
-    this.#windowRecords = Math.min(share * this.#windowRecords, underWay);
-    this.#windowBytes = Math.min(share * this.#windowBytes, bytes);
-    this.#bypassBytes = Math.min(share * this.#bypassBytes, bytes + underWay * ITEM_BYTES);
-    this.#windowRecordsMax = Math.max(WINDOW_MS / recordMs, TURN_RECORDS);
+    this.#windowRecords = Math.min(left * this.#windowRecords, underWay);
+    this.#windowBytes = Math.min(left * this.#windowBytes, bytes);
+    this.#bypassBytes = Math.min(left * this.#bypassBytes, bytes + underWay * ITEM_BYTES);
+    const { shares } = this;
+    if (done > 0) shares.waiting(this.#queue.size + this.#pipelines.size);
+    this.#windowRecordsMax = Math.max((shares.own * WINDOW_MS) / recordMs, TURN_RECORDS);
+    this.#windowBytesMax = shares.own * (options.writeWindowBytes ?? WINDOW_BYTES);
   }
 }

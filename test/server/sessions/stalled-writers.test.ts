@@ -7,6 +7,7 @@ import {
   TURN_RECORDS,
   WINDOW_BYTES,
 } from '../../../src/server/sessions/stalled-writers.ts';
+import { REPORT_LIFE_MS, REPORT_MS, SHARE_MIN } from '../../../src/server/sessions/writer-shares.ts';
 import { ManualNode, type ManualSocket, resp, sentBy } from '../manual-node.ts';
 
 const set = (valueBytes: number): Uint8Array => resp(['SET', 'k', 'x'.repeat(valueBytes)]);
@@ -110,6 +111,48 @@ test("a follower's writes do not keep the leader's own clients out", () => {
   node.deliver({ type: 'forwarded', from: 2, id, term: node.engine.term, count, records: sentBy(2, records) });
   load(node, 1, 10, 100 * KiB);
   expect(node.engine.backlog.underWay).toBe(11);
+});
+
+describe('between members', () => {
+  function report(node: ManualNode, writers: number): void {
+    const payload = Buffer.from(JSON.stringify(['ask', 1, 'waiting-writers', String(writers)]));
+    node.deliver({ type: 'from-engine', from: 2, payload });
+  }
+
+  test.each([
+    [1, 1],
+    [4, 1 / 4],
+    [1000, SHARE_MIN],
+  ])('while another member has %i waiting writers, one loader gets %d of the window', (writers, share) => {
+    const node = ManualNode.leader();
+    report(node, writers);
+    node.clock.pass(2 * REPORT_MS);
+    load(node, 1, 80, 64 * KiB);
+    expect(node.engine.backlog.underWay).toBe((share * WINDOW_BYTES) / (64 * KiB));
+  });
+
+  test('the window is whole again when that member falls silent', () => {
+    const node = ManualNode.leader();
+    report(node, 1000);
+    node.clock.pass(REPORT_LIFE_MS + 2 * REPORT_MS);
+    expect(node.server.writers.shares.own).toBe(1);
+  });
+
+  test('a member reports its waiting writers only while its writes get on', () => {
+    const node = ManualNode.follower();
+    const reported = (): string[] =>
+      node.outbox.flatMap((message) =>
+        message.type === 'to-engine'
+          ? (/"waiting-writers","(\d+)"/.exec(Buffer.from(message.payload).toString())?.[1] ?? [])
+          : [],
+      );
+    load(node, 3, 50, 100 * KiB);
+    node.clock.pass(2 * REPORT_MS);
+    expect(reported()).toEqual([]);
+    commitNext(node);
+    node.clock.pass(2 * REPORT_MS);
+    expect(new Set(reported())).toEqual(new Set(['3']));
+  });
 });
 
 test('`timeout` does not close a client that waits for its turn', () => {
