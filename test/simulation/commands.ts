@@ -1,9 +1,9 @@
 // Generates the clients' commands. Strings (r…) are set, appended to and deleted. Counters (c…) are only incremented,
 // by command and by script. Accounts (a…) exchange sums by script. Lists (q…) are queues. Hashes (h…) have fields that
-// expire.
+// expire. Large values (g…) are made by short commands, which apply may hold or refuse; the model does not know them.
 //
 // Values are unique, and so is each record's payload within its session, so that records in the log can be identified.
-import { BATCH_TARGET_BYTES } from '../../src/base/limits.ts';
+import { BATCH_TARGET_BYTES, MiB } from '../../src/base/limits.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { WorkloadProfile } from './workload.ts';
 
@@ -24,6 +24,7 @@ const QUEUES = 2;
 const HASHES = 2;
 const FIELDS = 3;
 const USERS = 2;
+const LARGE_VALUES = 2;
 
 export interface Unique {
   uniqueValue(): string;
@@ -59,7 +60,8 @@ export class Commands {
   /** `sent`: commands of this session so far. */
   write(sent: number): string[] {
     const prng = this.#prng;
-    const { bulkShare, expiryShare, variety } = this.#profile;
+    const { bulkShare, expiryShare, growthShare = 0, variety } = this.#profile;
+    if (growthShare > 0 && prng.chance(growthShare)) return this.#growingWrite();
     if (prng.chance(variety)) return this.#otherWrite();
     const value = this.#unique.uniqueValue();
     if (bulkShare > 0 && prng.chance(bulkShare)) return ['SET', this.key(), value.padEnd(BATCH_TARGET_BYTES, '.')];
@@ -111,6 +113,12 @@ export class Commands {
       default:
         return ['HGET', this.#of('h', HASHES), this.#of('f', FIELDS)];
     }
+  }
+
+  #growingWrite(): string[] {
+    const [key, number] = [this.#of('g', LARGE_VALUES), this.#unique.uniqueNumber()];
+    if (this.#prng.chance(0.3)) return ['SETEX', key, '3600', `v${number}`];
+    return ['SETRANGE', key, String(this.#prng.pick([MiB, MiB, 16 * MiB])), String(number).padStart(8, '0')];
   }
 
   #otherWrite(): string[] {

@@ -357,6 +357,8 @@ export class Life {
         sim.filling.keepsSnapshots ? 'yes' : 'no',
         '--min-replicas-to-write',
         String(sim.settings.replicas),
+        '--memory-limit',
+        sim.hasCeiling ? '128mb' : '0',
         '--close-when-unavailable',
         sim.verdict === 'closes' ? 'yes' : 'no',
       ]),

@@ -443,6 +443,10 @@ export class Simulator {
     return this.#present.filter((node) => node.hasData);
   }
 
+  get hasCeiling(): boolean {
+    return this.workload.profile.growthShare !== undefined;
+  }
+
   trace(text: string): void {
     if (this.part !== undefined) return this.part.trace(text);
     this.events.add(this.scheduler.nowMs, text);

@@ -38,6 +38,8 @@ export interface WorkloadProfile {
   readonly watchShare: number;
   /** Longest pause between a WATCH and its EXEC. One in ten pauses, so that watches meet faults and snapshots. */
   readonly watchPauseMs: number;
+  /** Share of writes that make or replace a large value. With it the nodes get a memory ceiling of a few such values. */
+  readonly growthShare?: number;
 }
 
 const PATIENCE_MS = 6000;

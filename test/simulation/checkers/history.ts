@@ -176,6 +176,8 @@ export class History implements ApplySink {
     served: 0,
     received: 0,
     dropped: 0,
+    heldForRoom: 0,
+    refusedForRoom: 0,
   };
 
   /** Returns true for a session of a node whose data differ. Its operations count as if they had got no reply. */
@@ -317,6 +319,10 @@ export class History implements ApplySink {
     this.watcher?.held();
   }
 
+  lacksRoom(): void {
+    this.counts.heldForRoom++;
+  }
+
   session(): undefined {
     return undefined;
   }
@@ -378,6 +384,11 @@ export class History implements ApplySink {
 
   end(record: RecordView): void {
     const reply = replyOf(this.#writer);
+    if (this.#machine.room.stop !== undefined) {
+      // The client must get an error, and the write must appear nowhere else in the log.
+      this.counts.refusedForRoom++;
+      return;
+    }
     const hasClient = record.kind === RecordKind.command || record.kind === RecordKind.exec;
     if (hasClient && reply === undefined)
       throw new Violation('machine', `a record of kind ${record.kind} has no reply`);
