@@ -242,6 +242,19 @@ describe("a node copies a peer's data", () => {
     expect(await world.started(index, world.installer())).toBe(world.log.lastIndex);
   });
 
+  test('and says meanwhile that it has found no snapshot', async () => {
+    const world = new World();
+    const { index } = await world.damaged();
+    world.lose('cluster-c/log/');
+    world.peer.isDown = true;
+    const installer = world.installer();
+    const started = world.started(index, installer);
+    await vi.waitUntil(() => installer.hasFoundNone, { interval: 1, timeout: 20_000 });
+    world.peer.isDown = false;
+    await started;
+    expect(installer.hasFoundNone).toBe(false);
+  });
+
   test('but none from before the offered entry', async () => {
     const world = new World();
     const offer = { ...(await world.damaged()), index: world.log.lastIndex + 1 };
