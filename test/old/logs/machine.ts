@@ -1,6 +1,8 @@
 import { parseNotificationClasses } from '../../../src/base/notification-classes.ts';
 import type { SettingList } from '../../../src/base/replicated-settings.ts';
+import { CEILING } from '../../../src/commands/growth/room.ts';
 import { HELD_WATCH, putSettings, type RecordBuilder, RecordKind } from '../../../src/engine/machine/record-codec.ts';
+import { putGrant } from '../../../src/engine/machine/room-records.ts';
 import { resp } from '../../snapshots/log-model.ts';
 import { type Command, type LogWriter, type OldLog, START_MS } from '../log.ts';
 
@@ -376,6 +378,22 @@ export const LOGS: readonly OldLog[] = [
         log.run('RPUSH', key, 'a', 'b');
         log.command(['BRPOP', key, 0], { sequence: i + 1 });
       }
+    },
+  },
+  {
+    name: 'a write does not fit into the room that the leader has granted',
+    pins: ['growthIsNotCounted'],
+    write(log) {
+      const accounts = [{ scope: CEILING, roomBytes: 1000, slackBytes: 0, spentBytes: 0 }];
+      log.record(
+        'grant',
+        RecordKind.room,
+        (builder) => putGrant(builder, { basis: 0, answeredIndex: 1, accounts }),
+        OWN,
+      );
+      log.run('SETRANGE', 'large', 100_000, 'x');
+      log.restart();
+      log.command(['PERSIST', 'large'], { origin: { node: 2, boot: 1 } });
     },
   },
   {
