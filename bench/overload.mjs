@@ -31,7 +31,7 @@ const SMALL_CLIENT_EVERY_MS = 10;
 const TARGETS = { ofPaced: 0.8, slowestOfMean: 0.5, waitMs: 1000, ofRedis: 2 };
 
 /**
- * @typedef {{ scale: number, case: string, repeats: number, connections?: number, clients: string[], givenPeers?: string[], base?: string }} Options
+ * @typedef {{ scale: number, case: string, repeats: number, connections?: number, clients: string[], givenPeers: string[] | undefined, base: string | undefined }} Options
  * @typedef {{ name: string, port: number, ports: number[], serverPids: number[], isHoldfast: boolean }} Peer
  * @typedef {{ p99Ms: number, maxMs: number, refused: number, elections: number }} Beside
  */
@@ -225,7 +225,6 @@ function judgeCrowds(rows) {
  */
 export async function benchOverload(options, peers) {
   if (!ensureCompiler()) throw new Error('the bench overload needs a C compiler, cc (Debian: gcc libc6-dev)');
-  /** @type {string[]} */
   const names = peersOf(options, [REDIS, 'holdfast-3']);
   const floods = [];
   const crowds = [];

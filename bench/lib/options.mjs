@@ -140,7 +140,10 @@ export function parseOptions(words) {
   return options;
 }
 
-/** Returns the peers that `--peers` names, or else those of `usual` that are installed. */
+/**
+ * Returns the peers that `--peers` names, or else those of `usual` that are installed.
+ * @returns {string[]}
+ */
 export function peersOf({ givenPeers, base }, usual) {
   const names = givenPeers ?? installedOf(CHOOSABLE_PEERS.filter((name) => usual.includes(name)));
   return base === undefined ? names : withBase(names);

@@ -10,7 +10,7 @@ import { until } from './lib/until.ts';
 
 const FEW = 250;
 const MANY = 4000;
-/** Most that a client may cost among many, as a multiple of its cost among few. With a walk it is about ten. */
+/** Most that a client may cost among many, as a multiple of its cost among few. With a walk it is about seven. */
 const COST_RATIO_MAX = 3;
 
 /** Returns the processor time of a node's engine thread, which a busy machine hardly changes. */
@@ -23,7 +23,7 @@ async function msOfEach(node: TestNode, count: number): Promise<number> {
   const clients = await Promise.all(Array.from({ length: count }, () => RespClient.connect(node.port)));
   try {
     const replies = await Promise.all(clients.map((client) => client.ask('INFO')));
-    expect(replies.filter((reply) => !String(reply).includes('loading:0'))).toEqual([]);
+    expect(replies.filter((reply) => typeof reply !== 'string' || !reply.includes('loading:0'))).toEqual([]);
   } finally {
     for (const client of clients) client.close();
   }

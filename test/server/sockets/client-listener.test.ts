@@ -120,7 +120,7 @@ test('a burst of 2,000 connections is waited for by the system while the node is
   }
 });
 
-test.each([true, false])('one turn accepts all connections that wait; by handles: %s', async (takesHandles) => {
+test.each([true, false])('a single turn accepts all connections that wait; by handles: %s', async (takesHandles) => {
   const burst = 100;
   const clock = new NodeClock();
   clock.monotonicMs = () => 0;
