@@ -37,10 +37,16 @@ export class ReplyTurns<S extends TurnSession> {
     return this.#waiting.size > 0 || this.#server.clientMemory.budget.isUsed;
   }
 
+  /** A budget that input alone has used stops no reply: that input may belong to the sessions that wait here. */
+  get #isFull(): boolean {
+    const { budget } = this.#server.clientMemory;
+    return budget.isUsed && budget.outputBytes > 0;
+  }
+
   /** Returns whether a reply of this expected length must wait. The session is then run again at its turn. */
   stalls(session: S, bytes: number): boolean {
     if (bytes <= SHORT_REPLY_BYTES || session.isLink || session.noEvict || !this.areTaken) return false;
-    if (session === this.#served && !this.#server.clientMemory.budget.isUsed) return false;
+    if (session === this.#served && !this.#isFull) return false;
     this.#waiting.add(session);
     return true;
   }
@@ -50,7 +56,7 @@ export class ReplyTurns<S extends TurnSession> {
     if (this.#waiting.size === 0 || this.#served !== undefined) return;
     const { clientMemory } = this.#server;
     for (const session of this.#waiting) {
-      if (clientMemory.budget.isUsed) return clientMemory.lacksRoom(session.holding);
+      if (this.#isFull) return clientMemory.lacksRoom(session.holding);
       this.#waiting.delete(session);
       this.#served = session;
       this.#run(session);
