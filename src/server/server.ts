@@ -78,6 +78,7 @@ import { InputScheduler } from './sessions/input-scheduler.ts';
 import { LocalCommands } from './sessions/local-commands.ts';
 import { ReplyForecasts } from './sessions/reply-forecast.ts';
 import { ReplyTurns } from './sessions/reply-turns.ts';
+import { SessionMap } from './sessions/session-map.ts';
 import { SessionMode } from './sessions/session-modes.ts';
 import type { SessionView } from './sessions/session-view.ts';
 import { Session } from './sessions/session.ts';
@@ -96,7 +97,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly stats = new Stats();
   readonly replyPool = new ReplyPool(() => this.clientMemory.replyBytesMax);
   readonly log: Logger;
-  readonly sessions = new Sessions();
+  readonly sessions = new SessionMap();
   readonly #versionNews = new VersionNews(this);
   readonly #admission: ConnectionAdmission = new ConnectionAdmission(this);
   readonly clientMemory: ClientMemory;
@@ -776,30 +777,5 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     }
     this.flush();
     this.gates.review(now);
-  }
-}
-
-/** Sessions by number. Remembers the last one found, since a pipeline's replies come together. */
-class Sessions extends Map<number, Session> {
-  #last: Session | undefined;
-
-  override get(id: number): Session | undefined {
-    if (this.#last?.id !== id) this.#last = super.get(id);
-    return this.#last;
-  }
-
-  override set(id: number, session: Session): this {
-    this.#last = undefined;
-    return super.set(id, session);
-  }
-
-  override delete(id: number): boolean {
-    this.#last = undefined;
-    return super.delete(id);
-  }
-
-  override clear(): void {
-    this.#last = undefined;
-    super.clear();
   }
 }
