@@ -2,12 +2,12 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import net from 'node:net';
+import { text } from 'node:stream/consumers';
 import tls from 'node:tls';
 import { afterAll, expect, onTestFinished, test, type TestContext } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
 import { needs } from '../lib/needs.ts';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
-import { ASSERTS_DURATIONS } from '../lib/tiers.ts';
 import { startCluster } from './lib/cluster.ts';
 import { freePorts } from './lib/ports.ts';
 import { statusBytes } from './lib/process-status.ts';
@@ -32,6 +32,8 @@ const PIPELINE = Buffer.from(
   Array.from({ length: 64 }, (_, i) => encodeCommand(['SET', `key:${i % 8}`, 'x'.repeat(1000)])).join(''),
 );
 const CONNECTED_AT_ONCE = 100;
+/** Least writes of a small client during the load. The benchmark `overload` measures how long they take. */
+const SMALL_WRITES = 5;
 
 function directivesOf(way: Way, tlsPort: number): string[] {
   if (way !== 'TLS') return way === 'io-threads' ? ['--io-threads', '2'] : [];
@@ -47,7 +49,7 @@ async function connect(way: Way, port: number, count: number): Promise<net.Socke
   const secureContext = tls.createSecureContext({ ca: readFileSync(ca.cert) });
   const to = { host: '127.0.0.1', port };
   while (sockets.length < count) {
-    const more = Array.from({ length: CONNECTED_AT_ONCE }, () =>
+    const more = Array.from({ length: Math.min(CONNECTED_AT_ONCE, count - sockets.length) }, () =>
       way === 'TLS' ? tls.connect({ ...to, secureContext, servername: 'localhost' }) : net.connect(to),
     );
     sockets.push(...more);
@@ -88,13 +90,12 @@ async function overload(way: Way, load: Load, context: TestContext): Promise<voi
     for (const { name, running } of cluster.nodes)
       expect(statusBytes(running.pid, 'VmHWM') / MiB, `MiB of ${name}`).toBeLessThan(load.limitBytes / MiB);
   };
-  const waitsMs: number[] = [];
   await leader.withClient(async (small) => {
     const { unanswered, faults } = flood(sockets);
-    for (const endMs = performance.now() + load.ms; performance.now() < endMs || unanswered.size > 0; await pause(50)) {
-      const startMs = performance.now();
-      expect(await small.send('INCR', 'small')).toBe(waitsMs.length + 1);
-      waitsMs.push(performance.now() - startMs);
+    const endMs = performance.now() + load.ms;
+    for (let count = 1; count <= SMALL_WRITES || performance.now() < endMs || unanswered.size > 0; count++) {
+      expect(await small.send('INCR', 'small')).toBe(count);
+      await pause(50);
       expect(faults.slice(0, 3)).toEqual([]);
       expectWithinLimit();
     }
@@ -104,8 +105,6 @@ async function overload(way: Way, load: Load, context: TestContext): Promise<voi
   expect(Number(clients.get('clients_budget_used'))).toBeLessThan(Number(clients.get('clients_budget')));
   for (const node of cluster.nodes) expect((await node.info()).get('raft_term'), node.name).toBe(term);
   expectWithinLimit();
-  console.log('PEAK', way, cluster.nodes.map(({running}) => statusBytes(running.pid, 'VmHWM') >> 20), clients.get('clients_budget_used'), clients.get('clients_budget'), waitsMs.length, waitsMs.toSorted((a,b)=>a-b)[waitsMs.length>>1], Math.max(...waitsMs), (await leader.info('stats')).get('total_commands_processed')); //DBG
-  if (ASSERTS_DURATIONS) expect(waitsMs.sort((a, b) => a - b)[waitsMs.length >> 1]).toBeLessThan(2000);
 }
 
 test.for(WAYS)('400 writers over %s are slowed, and none is closed', (way, context) =>
@@ -115,3 +114,23 @@ test.for(WAYS)('400 writers over %s are slowed, and none is closed', (way, conte
 test.for(WAYS)('5,000 writers over %s cause no election within 1 GiB', { tags: 'long' }, (way, context) =>
   overload(way, { nodes: 3, limitBytes: 1024 * MiB, connections: 5000, ms: 20_000 }, context),
 );
+
+test('large values from many clients pass in turn, and one that can never fit is refused', async (context) => {
+  needs(context, 'procfs');
+  const limitBytes = 512 * MiB;
+  const directives = ['--memory-limit', String(limitBytes), '--snapshotter', 'no'];
+  const node = (await startCluster({ nodes: 1, directives })).node(0);
+  const part = Buffer.alloc(MiB, 'v');
+  /** Sends a SET and a PING, and returns both replies. */
+  const set = async (socket: net.Socket, parts: number): Promise<string> => {
+    socket.write(`*5\r\n$3\r\nSET\r\n$1\r\nk\r\n$${parts * MiB}\r\n`);
+    for (let i = 0; i < parts; i++) socket.write(part);
+    socket.end('\r\n$2\r\nEX\r\n$4\r\n1000\r\nPING\r\n');
+    return text(socket);
+  };
+  const [huge, ...others] = (await connect('plain TCP', node.port, 17)) as [net.Socket, ...net.Socket[]];
+  const replies = await Promise.all([set(huge, 160), ...others.map((socket) => set(socket, 24))]);
+  expect(replies[0]).toMatch(/^-OOM the command has .*\r\n\+PONG\r\n$/);
+  expect(new Set(replies.slice(1))).toEqual(new Set(['+OK\r\n+PONG\r\n']));
+  expect(statusBytes(node.running.pid, 'VmHWM')).toBeLessThan(limitBytes);
+});

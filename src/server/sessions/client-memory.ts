@@ -40,7 +40,7 @@ const PROGRESS_BYTES = 16 * KiB;
 const MACHINE_SHARE = 1 / 4;
 /** Memory of a connection's own objects, and that of TLS beside them. Only a budget that borrows can make up for it. */
 const CONNECTION_BYTES = 8 * KiB;
-const TLS_BYTES = 64 * KiB;
+const TLS_BYTES = 80 * KiB;
 /** Least distance between the memory that replies may take and that at which clients are closed. */
 const EXCESS_BYTES_MIN = 32 * MiB;
 /** Growth of unsent bytes that causes a check of all connections: pushes are not counted one by one. */

@@ -158,7 +158,9 @@ describe('a large command', () => {
     const commands = [resp(['MULTI']), resp(['INCR', 'n']), ...times(30, ['DEL', text(MiB)]), resp(['EXEC'])];
     const sender = new Sender(node, ...commands, resp(['EXISTS', 'n']));
     expect(settle(node, [sender])).toBeLessThanOrEqual(BUDGET_BYTES);
-    expect(sender.socket.take()).toMatch(/^\+OK\r\n(\+QUEUED\r\n){31}-EXECABORT .*OOM the transaction has .*\r\n:0\r\n$/);
+    expect(sender.socket.take()).toMatch(
+      /^\+OK\r\n(\+QUEUED\r\n){31}-EXECABORT .*OOM the transaction has .*\r\n:0\r\n$/,
+    );
   });
 
   test('still meets client-query-buffer-limit', () => {
