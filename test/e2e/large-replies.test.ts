@@ -67,7 +67,7 @@ describe('a gigabyte of replies is answered within the limit', () => {
   });
 });
 
-test('one reply of three gigabytes is refused within the limit, however often it is asked for', async (context) => {
+test('a reply of three gigabytes is refused within the limit, however often it is asked for', async (context) => {
   needs(context, 'procfs');
   const { cluster, leader } = await start();
   const mget = ['MGET', ...repeated(3000, 'big')];

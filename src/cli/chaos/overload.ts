@@ -49,11 +49,11 @@ export function judgeOverload({ nodes, elections, complaints, stalledMs }: Overl
   return breaches;
 }
 
-const send = (member: Member, ...args: readonly string[]): Promise<RespValue> =>
+const send = (member: Member, args: readonly string[]): Promise<RespValue> =>
   RespClient.during({ ...member, password: '' }, ANSWER_MS_MAX, (client) => client.sendNow(args));
 
 async function infoNumber(member: Member, section: string, field: string): Promise<number> {
-  const info = textOf(await send(member, 'INFO', section));
+  const info = textOf(await send(member, ['INFO', section]));
   return Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(info)?.[1]);
 }
 
@@ -61,7 +61,7 @@ const termOf = async ({ serving }: ChaosNodes): Promise<number> =>
   greatest(await Promise.all(serving.map((member) => infoNumber(member, 'raft', 'raft_term'))));
 
 async function limitOf(member: Member): Promise<number> {
-  const reply = await send(member, 'CONFIG', 'GET', 'memory-limit');
+  const reply = await send(member, ['CONFIG', 'GET', 'memory-limit']);
   return reply.kind === 'array' ? Number(textOf(reply.items[1]!)) : 0;
 }
 
@@ -104,9 +104,9 @@ async function observe(nodes: ChaosNodes, probes: ServiceProbes): Promise<Overlo
 const cleanUp = (nodes: ChaosNodes): Promise<void> =>
   until(nodes, 'the clients and keys of the overload to be gone', async () => {
     for (const member of nodes.serving) {
-      if (textOf(await send(member, 'CLIENT', 'LIST')).includes(`name=${CLIENT_NAME} `)) return false;
+      if (textOf(await send(member, ['CLIENT', 'LIST'])).includes(`name=${CLIENT_NAME} `)) return false;
       // A node's writes enter the log in order. A follower that refuses this one has forwarded none.
-      const error = errorOf(await send(member, 'DEL', ...OVERLOAD_KEYS));
+      const error = errorOf(await send(member, ['DEL', ...OVERLOAD_KEYS]));
       if (error !== undefined && !/^(READONLY|MOVED) /.test(error)) throw new Error(error);
     }
     return true;
@@ -114,10 +114,10 @@ const cleanUp = (nodes: ChaosNodes): Promise<void> =>
 
 async function trial(nodes: ChaosNodes): Promise<string[]> {
   await until(nodes, 'all nodes to serve', async () => {
-    const replies = await Promise.all(nodes.serving.map((member) => send(member, 'EXISTS', ...OVERLOAD_KEYS)));
+    const replies = await Promise.all(nodes.serving.map((member) => send(member, ['EXISTS', ...OVERLOAD_KEYS])));
     return replies.every((reply) => errorOf(reply) === undefined);
   });
-  await nodes.askLeader(...PREPARATION);
+  await nodes.askLeader(...PREPARATION); // at most 4: arguments
   const probes = new ServiceProbes(nodes.serving, `${nodes.dirOf(0)}.probe`);
   let observed: OverloadTrial;
   try {

@@ -38,7 +38,7 @@ describe('a reply', () => {
     expect(replyBytesOf(2 * GiB, 1500 * MiB, 'node', packedLoadBytes(512 * MiB))).toBeGreaterThan(513 * MiB);
   });
 
-  test('that is longer is an error, and the connection goes on', () => {
+  test('is an error if it is longer, and the connection goes on', () => {
     const node = smallNode();
     const client = node.connect();
     ask(node, client, ['SET', 'big', 'x'.repeat(MiB)]);
