@@ -392,7 +392,7 @@ export interface ServerHost extends ServerApi {
     budgetBytes(connectionBytes: number): number | undefined;
     readonly lowestRoomBytes: number;
     readonly isInForce: boolean;
-    readonly stepError: string;
+    readonly changesError: string;
     /** Longest reply that fits beside the data. */
     readonly ownReplyBytes: number;
     readonly room: {

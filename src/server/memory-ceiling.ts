@@ -236,7 +236,7 @@ export class MemoryCeiling {
   }
 
   /** Reason why a standby does not apply its primary's next changes. */
-  get stepError(): string {
+  get changesError(): string {
     return `the primary's next changes would exceed ${this.#name}: ${this.#remedy}`;
   }
 

@@ -55,7 +55,8 @@ const activeJobs = (node: ManualNode): number => Number(ask(node, ['LLEN active'
 function filled(sizes: readonly number[], ...directives: string[]): ManualNode {
   const node = ManualNode.leader(...directives); // at most 2: one directive
   ask(node, [['RPUSH', 'wait', ...Array.from({ length: 100 }, (_, i) => `job${i}`)]]);
-  for (const [i, size] of sizes.entries()) ask(node, [`SETRANGE big${i} ${size} x`]);
+  // Only a script that has written already can make a value that does not fit below the ceiling.
+  for (const [i, size] of sizes.entries()) ask(node, [inScript('DEL none', `SETRANGE big${i} ${size} x`)]);
   expect(ask(node, ['SET k v'])).toMatch(/^-OOM /);
   return node;
 }

@@ -56,7 +56,7 @@ const USES: Readonly<Record<string, Readonly<Record<string, Use>>>> = {
     'a transaction that another cluster sends, and the log applies once; HOLDFAST STEP stores the name': {
       places: [
         ...['features/shards/machine/', 'features/shards/server/', 'features/standby/', 'server/links/steps.ts'],
-        ...['base/refusals/', 'cli/migration/', 'commands/context.ts', 'engine/machine/machine.ts'],
+        ...['base/refusals/', 'cli/migration/', 'commands/context.ts', 'engine/machine/transactions.ts'],
         'engine/machine/own-records.ts',
       ],
     },

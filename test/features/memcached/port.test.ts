@@ -343,6 +343,9 @@ describe('memcached-maxmemory', () => {
   test('evicts the least recently used keys of its database, and no others', () => {
     const one = new CacheNode('--memcached-maxmemory', '1mb');
     one.redis.ask('SELECT 0', ...Array.from({ length: 200 }, (_, i) => `SET primary${i} ${value}`));
+    // The last batch may wait a millisecond for more writes.
+    one.pass(1);
+    one.redis.socket.take();
     // The last batch waits a moment for more writes.
     one.pass(1);
     one.redis.socket.take();

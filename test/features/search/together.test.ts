@@ -185,7 +185,8 @@ describe('memory', () => {
   });
 
   test('an index without room fails on its node, which goes on, and fills it once there is room', () => {
-    const asker = new Asker(ManualNode.leader('--memory-limit', '16mb'));
+    // The empty index fits below this limit's ceiling, so FT.CREATE is not refused.
+    const asker = new Asker(ManualNode.leader('--memory-limit', '128mb'));
     fill(asker, 3000, 'i');
     const fields = Array.from({ length: 200 }, (_, i) => `t AS t${i} TAG`);
     expect(asker.ask(`FT.CREATE i SCHEMA ${fields.join(' ')}`)).toBe('OK');

@@ -259,6 +259,19 @@ describe('an attempt that fails', () => {
     expect([ownerships(shards), shards.ask('to', 'DBSIZE')]).toEqual([KEPT, 1]);
   });
 
+  test('waits for a receiver that lacks memory for a while, and loses no key', () => {
+    const shards = pair();
+    shards.ask('from', 'SET b 1');
+    shards.ask('to', 'SET a 1');
+    shards.ask('to', 'CONFIG SET maxmemory 1');
+    shards.ask('from', MOVE);
+    const untilMs = shards.node('from').clock.nowMs + 10_000;
+    shards.runUntil(() => shards.node('from').clock.nowMs > untilMs);
+    shards.ask('to', 'CONFIG SET maxmemory 0');
+    shards.runToEnd();
+    expect([ownerships(shards), shards.ask('to', 'GET b')]).toEqual([MOVED, '1']);
+  });
+
   test('is cleared away by a receiver that hears no more of it', () => {
     const shards = pair();
     shards.ask('from', 'SET b 1');

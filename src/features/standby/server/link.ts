@@ -287,7 +287,7 @@ class Visit implements CopyLink {
       } catch (thrown) {
         // Not protocol: this node has made the error.
         if (!(thrown instanceof OperationalError) || thrown.message !== Errors.stepLacksRoom) throw thrown;
-        if (isRetry) throw new OperationalError('CONFIG', server.ceiling.stepError);
+        if (isRetry) throw new OperationalError('CONFIG', server.ceiling.changesError);
       }
       const untilMs = server.monotonicMs() + ROOM_PATIENCE_MS;
       while (room.isGrantOwed && server.monotonicMs() < untilMs) yield* sleep(server, IDLE_MS);

@@ -39,7 +39,7 @@ const RETRY_MS = 20;
 export const ROOM_PATIENCE_MS = 300_000;
 const ROOM_RETRY_MS = 500;
 /** Time for which a step is sent again that the receiver has no memory for. Keys may expire there, or be deleted. */
-export const MEMORY_PATIENCE_MS = 30_000;
+const MEMORY_PATIENCE_MS = 30_000;
 /** Longest wait for kept pops. It outlasts the silence after which those of a lost node return. */
 const POPS_PATIENCE_MS = 30_000;
 /** Errors that another attempt would get too. */
