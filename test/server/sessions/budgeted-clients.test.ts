@@ -138,7 +138,7 @@ describe('a large command', () => {
     expect(metrics).toContain('\nholdfast_clients_budget_waiting 1\n');
   });
 
-  test('that can never fit is refused by its header, and the connection goes on', () => {
+  test('is refused by its header if it can never fit, and the connection goes on', () => {
     const node = ManualNode.leader(...LIMIT);
     const sender = new Sender(node, resp(['INCR', 'n']), resp(['SET', 'k', text(11 * MiB), 'NX']), resp(['INCR', 'n']));
     sender.step(100);
