@@ -8,13 +8,12 @@ import type { CommandCheck } from '../service.ts';
 import type { SessionView } from '../sessions/session-view.ts';
 import type { Deliveries } from './deliveries.ts';
 
-type Host = Pick<ServerHost, 'checks' | 'engine' | 'resumeSoon'>;
+type Host = Pick<ServerHost, 'checks' | 'engine' | 'gates' | 'resumeSoon'>;
 
 export class HoldGate implements CommandCheck {
   readonly gateName = 'pops';
   readonly #server: Host;
   readonly #deliveries: Deliveries;
-  readonly #stalled = new Set<SessionView>();
   #isListed = false;
 
   constructor(server: Host, deliveries: Deliveries) {
@@ -36,7 +35,6 @@ export class HoldGate implements CommandCheck {
       if (spec.group === 'scripting') isHeld = coverage.mayBeOfScript(args, i);
       else isHeld = coverage.ofPop(spec, args, args.bytes, args.start(i), args.end(i));
     });
-    if (isHeld) this.#stalled.add(session);
     return isHeld;
   }
 
@@ -47,8 +45,9 @@ export class HoldGate implements CommandCheck {
 
   /** Lists the gate while there is a hold. */
   review(): void {
-    for (const session of this.#stalled)
-      if (this.#mustFinish(session) && this.#stalled.delete(session)) this.#server.resumeSoon(session);
+    if (this.#isListed)
+      for (const session of this.#server.gates.heldBy(this.gateName))
+        if (this.#mustFinish(session)) this.#server.resumeSoon(session);
     const { checks, engine } = this.#server;
     const isHeld = engine.machine.keptPops.hold !== undefined;
     if (isHeld === this.#isListed) return;
@@ -60,7 +59,6 @@ export class HoldGate implements CommandCheck {
 
   /** Has the stalled commands judged again: their slot may have left, or the cluster may refuse them by now. */
   retry(): void {
-    for (const session of this.#stalled) this.#server.resumeSoon(session);
-    this.#stalled.clear();
+    this.#server.gates.wake(this.gateName);
   }
 }

@@ -36,6 +36,7 @@ type Host = Pick<
   | 'options'
   | 'questions'
   | 'replyPool'
+  | 'gates'
   | 'resumeSoon'
   | 'sessions'
 >;

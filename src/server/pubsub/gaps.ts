@@ -23,11 +23,11 @@ type Host = Pick<
   | 'blocked'
   | 'checks'
   | 'engine'
+  | 'gates'
   | 'group'
   | 'log'
   | 'options'
   | 'pubsub'
-  | 'resumeSoon'
   | 'roles'
   | 'sessions'
   | 'stats'
@@ -61,8 +61,6 @@ export class Gaps implements CommandCheck {
   #hasLeft = false;
   /** True from a record that counts this node as empty until the end of that apply. */
   #wasCountedEmpty = false;
-  /** Clients whose subscribe waits. */
-  readonly #stalled = new Set<SessionView>();
   #isListed = false;
 
   constructor(server: Host) {
@@ -105,9 +103,7 @@ export class Gaps implements CommandCheck {
     if (spec.group !== 'pubsub' || spec.outsideLog?.listens === undefined || !this.takesNoSubscribers) return false;
     let isForSentinel = spec.name === 'subscribe';
     for (let i = 1; i < args.count && isForSentinel; i++) isForSentinel = SENTINEL_EVENT.test(args.latin1(i));
-    if (isForSentinel || this.#server.roles.modeOf(session) === 'sentinel') return false;
-    this.#stalled.add(session);
-    return true;
+    return !isForSentinel && this.#server.roles.modeOf(session) !== 'sentinel';
   }
 
   /** Ends a lapse once this node follows the log, and lists the check while subscribes wait. */
@@ -118,8 +114,7 @@ export class Gaps implements CommandCheck {
     this.#isListed = !this.#isListed;
     if (this.#isListed) return server.checks.add(this);
     server.checks.remove(this);
-    for (const session of this.#stalled) server.resumeSoon(session);
-    this.#stalled.clear();
+    server.gates.wake(this.gateName);
   }
 
   /**
@@ -162,8 +157,8 @@ export class Gaps implements CommandCheck {
       const redirect = tracking.of(session)?.redirect;
       return redirect === undefined ? [] : [session, sessions.get(sessionOf(redirect)) ?? session];
     });
-    this.#close([...this.#subscribers, ...this.#stalled, ...caching], 'this node gets no entries from a leader');
-    this.#stalled.clear();
+    const held = this.#server.gates.heldBy(this.gateName);
+    this.#close([...this.#subscribers, ...held, ...caching], 'this node gets no entries from a leader');
   }
 
   get #subscribers(): SessionView[] {

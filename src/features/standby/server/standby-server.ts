@@ -33,6 +33,7 @@ type Host = Pick<
   | 'checks'
   | 'effects'
   | 'engine'
+  | 'gates'
   | 'flush'
   | 'group'
   | 'keyspace'
@@ -40,7 +41,6 @@ type Host = Pick<
   | 'monotonicMs'
   | 'options'
   | 'replicas'
-  | 'resumeSoon'
   | 'sessions'
   | 'topology'
   | 'snapshots'
@@ -335,13 +335,13 @@ export class StandbyServer implements CommandCheck, StandbyApi {
   #endAsking(): void {
     this.#asking = 'over';
     this.#server.checks.remove(this);
+    this.#server.gates.wake(this.gateName);
   }
 
   *#ask(standbys: readonly OtherCluster[]): Job {
     const server = this.#server;
     yield* failureOf(server, this.#giveWay(standbys));
     this.#endAsking();
-    for (const session of server.sessions.values()) server.resumeSoon(session);
   }
 
   /** Fences this cluster if one of its standbys has replaced it. */

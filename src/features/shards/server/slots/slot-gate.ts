@@ -19,7 +19,7 @@ import { sourceOfTake, strandedKeysError } from '../../machine/steps.ts';
 import { channelRefusal } from '../shard-channels.ts';
 import type { ShardOptions } from './shard-options.ts';
 
-type Host = Pick<ServerHost, 'blocked' | 'checks' | 'engine' | 'monotonicMs' | 'resumeSoon' | 'sessions'>;
+type Host = Pick<ServerHost, 'blocked' | 'checks' | 'engine' | 'gates' | 'monotonicMs'>;
 
 const CLOSED = 'CLUSTERDOWN this slot is closed until the shards agree who has it; the command was not applied';
 const FLUSH_MISSED = 'TRYAGAIN slots have left this shard with their keys; nothing was flushed: flush all shards again';
@@ -42,8 +42,6 @@ export class SlotGate implements CommandCheck {
   /** Start of the first wait since the slots last changed. */
   #waitingSinceMs: number | undefined;
   #hasWaitedEnough = false;
-  /** Clients whose next command waits. Some may be gone. */
-  readonly #waiting = new Set<number>();
   /** Slots that the shard had when a client's flush began to wait. */
   readonly #flushing = new WeakMap<SessionView, SlotSet>();
 
@@ -99,7 +97,6 @@ export class SlotGate implements CommandCheck {
     if (!isClosed && !isFlush && !this.#reaches(session, spec, 'list')) return false;
     if (isFlush) this.#flushing.set(session, owned);
     this.#waitingSinceMs ??= this.#server.monotonicMs();
-    this.#waiting.add(session.id);
     return true;
   }
 
@@ -130,7 +127,7 @@ export class SlotGate implements CommandCheck {
   /** Stalls commands for these slots from now on; undefined: no longer. */
   closing(slots: SlotSet | undefined): void {
     this.#closing = slots;
-    if (slots === undefined) this.#resumeAll();
+    if (slots === undefined) this.#server.gates.wake(this.gateName);
     else this.#waitAnew();
   }
 
@@ -143,26 +140,18 @@ export class SlotGate implements CommandCheck {
     this.#waitAnew();
     this.onChange();
     this.#server.blocked.reads.slotsChanged();
-    this.#resumeAll();
+    this.#server.gates.wake(this.gateName);
   }
 
   cron(nowMs: number): void {
     if (this.#waitingSinceMs === undefined || nowMs - this.#waitingSinceMs < SLOT_WAIT_MS_MAX) return;
     this.#hasWaitedEnough = true;
-    this.#resumeAll();
+    this.#server.gates.wake(this.gateName);
   }
 
   #waitAnew(): void {
     this.#waitingSinceMs = undefined;
     this.#hasWaitedEnough = false;
-  }
-
-  #resumeAll(): void {
-    for (const id of this.#waiting) {
-      const session = this.#server.sessions.get(id);
-      if (session !== undefined) this.#server.resumeSoon(session);
-    }
-    this.#waiting.clear();
   }
 }
 
