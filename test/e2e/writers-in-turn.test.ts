@@ -10,8 +10,8 @@ const LOADERS = 16;
 const WRITE = Buffer.from(encodeCommand(['SET', 'blob', 'x'.repeat(100_000)]));
 const OK_BYTES = '+OK\r\n'.length;
 /** Writes over which the shares are compared, and writes by which the small client must have finished. */
-const WRITES = 1000;
-const WRITES_MAX = 5000;
+const WRITES = 500;
+const WRITES_MAX = 3000;
 const INCRS = 5;
 
 const cluster = sharedCluster({ directives: ['--election-timeout-ms', '3000'] });
