@@ -57,7 +57,7 @@ const USES: Readonly<Record<string, Readonly<Record<string, Use>>>> = {
       places: [
         ...['features/shards/machine/', 'features/shards/server/', 'features/standby/', 'server/links/steps.ts'],
         ...['base/refusals/', 'cli/migration/', 'commands/context.ts', 'engine/machine/transactions.ts'],
-        'engine/machine/own-records.ts',
+        ...['engine/machine/machine.ts', 'engine/machine/own-records.ts'],
       ],
     },
     'the distance between the keys of a command, the turns of a loop, or the values of a table': {
