@@ -65,7 +65,7 @@ export const wrongArity = (name: string): string => `ERR wrong number of argumen
 export const longKey = (bytes: number, bytesMax: number): string =>
   `ERR a key of ${bytes} bytes is longer than the ${bytesMax} that one may have`;
 export const oversizedError = (what: 'command' | 'transaction', bytes: number, bytesMax: number): string =>
-  `OOM the ${what} has ${bytes} bytes or more, and this node has memory for ${bytesMax}: send less at once, delete data, or give the node more memory`;
+  `OOM too much input at once: the ${what} has ${bytes} bytes or more, and this node has memory for ${bytesMax}; send less, delete data, or give the node more memory`;
 export const invalidExpire = (name: string): string => `ERR invalid expire time in '${name}' command`;
 export const lateExpire = (name: string, lastMs: number): string =>
   `ERR invalid expire time in '${name}' command: the last moment that a key can expire at is ${lastMs} ms`;

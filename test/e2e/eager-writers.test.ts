@@ -130,7 +130,7 @@ test('large values from many clients pass in turn, and one that can never fit is
   };
   const [huge, ...others] = (await connect('plain TCP', node.port, 17)) as [net.Socket, ...net.Socket[]];
   const replies = await Promise.all([set(huge, 160), ...others.map((socket) => set(socket, 24))]);
-  expect(replies[0]).toMatch(/^-OOM the command has .*\r\n\+PONG\r\n$/);
+  expect(replies[0]).toMatch(/^-OOM too much input at once: the command has .*\r\n\+PONG\r\n$/);
   expect(new Set(replies.slice(1))).toEqual(new Set(['+OK\r\n+PONG\r\n']));
   expect(statusBytes(node.running.pid, 'VmHWM')).toBeLessThan(limitBytes);
 });

@@ -143,7 +143,9 @@ describe('a large command', () => {
     const sender = new Sender(node, resp(['INCR', 'n']), resp(['SET', 'k', text(11 * MiB), 'NX']), resp(['INCR', 'n']));
     sender.step(100);
     node.commitAll();
-    expect(sender.socket.take()).toMatch(/^:1\r\n-OOM the command has 115\d{5} bytes or more, .* for 10485760: /);
+    expect(sender.socket.take()).toMatch(
+      /^:1\r\n-OOM too much input at once: the command has 115\d{5} bytes or more, .* for 10485760; /,
+    );
     expect(settle(node, [sender])).toBeLessThan(MiB);
     expect(sender.socket.take()).toBe(':2\r\n');
   });
@@ -159,7 +161,7 @@ describe('a large command', () => {
     const sender = new Sender(node, ...commands, resp(['EXISTS', 'n']));
     expect(settle(node, [sender])).toBeLessThanOrEqual(BUDGET_BYTES);
     expect(sender.socket.take()).toMatch(
-      /^\+OK\r\n(\+QUEUED\r\n){31}-EXECABORT .*OOM the transaction has .*\r\n:0\r\n$/,
+      /^\+OK\r\n(\+QUEUED\r\n){31}-EXECABORT .*OOM too much input at once: the transaction has .*\r\n:0\r\n$/,
     );
   });
 
