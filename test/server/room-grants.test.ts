@@ -94,7 +94,7 @@ describe('at the ceiling', () => {
     expect(replies).toEqual([expect.stringMatching(ABOVE_CEILING), ':2', ':1']);
   });
 
-  test('what drains a queue still runs, also behind a write that is refused', () => {
+  test('commands that drain a queue still run, also behind a write that is refused', () => {
     const node = leader(...LIMIT);
     ask(node, 'RPUSH jobs a b c', ...copies(10));
     const drain = ['EVAL', "redis.call('LPOP', 'jobs') return redis.call('RPUSH', 'done', 'b')", '0'];
@@ -150,7 +150,7 @@ describe('at the ceiling', () => {
     expect(linesOf(subscriber).filter((line) => line === 'm')).toHaveLength(20);
   });
 
-  test('what a script makes after its first write counts against later records', () => {
+  test('growth after the first write of a script counts against later records', () => {
     const node = leader(...LIMIT);
     const script = "redis.call('SET', 'a', 1) for i = 1, 8 do redis.call('COPY', 'template', i) end return 1";
     expect(ask(node, ['EVAL', script, '0'], 'COPY template b')).toEqual([':1', expect.stringMatching(ABOVE_CEILING)]);
