@@ -15,5 +15,9 @@ export const CHALLENGE_DIGITS = 32;
 export const loginSecretsOf = (secrets: ClusterSecrets): string[] =>
   secrets.filter((secret): secret is string => secret !== undefined && secret !== '');
 
+/** Returns the key that stands in for a missing cluster-secret (src/server/sessions/snapshotter-keys.ts). */
+export const snapshotterKeyOf = (processPassword: string): string =>
+  hmacHex(processPassword, 'holdfast snapshotter key');
+
 export const snapshotterProof = (secret: string, challenge: string): string =>
   hmacHex(secret, `holdfast snapshotter\n${challenge}`);

@@ -13,7 +13,7 @@ import type { Logger } from '../base/interfaces/logger.ts';
 import type { ObjectStore } from '../base/interfaces/object-store.ts';
 import type { SnapshotterProgress } from '../base/interfaces/publisher.ts';
 import { memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
-import { loginSecretsOf } from '../base/snapshotter-login.ts';
+import { loginSecretsOf, snapshotterKeyOf } from '../base/snapshotter-login.ts';
 import { RespPublisher } from '../client/resp-publisher.ts';
 import { DEFINITION } from '../features/all.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
@@ -129,11 +129,13 @@ export async function snapshotter(file: string | undefined, directives: readonly
   const logger = loggerOf(values);
   const clock = new NodeClock();
   const entropy = new NodeEntropy();
-  const members = new SnapshotterMembers(values, process.env[PASSWORD_VARIABLE]);
+  const processPassword = process.env[PASSWORD_VARIABLE];
+  const members = new SnapshotterMembers(values, processPassword);
   const name = isChild ? snapshotterName(values['node-id']) : `snapshotter ${process.pid} on ${os.hostname()}`;
   const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const tls = peerTlsFrom(values);
-  const publisher = new RespPublisher(members.clients, logger, name, loginSecretsOf(clusterSecretsOf(values)));
+  const key = processPassword === undefined ? undefined : snapshotterKeyOf(processPassword);
+  const publisher = new RespPublisher(members.clients, logger, name, loginSecretsOf(clusterSecretsOf(values)), key);
   const observer = { clusterId, name, tls };
   const nodes: SnapshotNodes = {
     names: () => members.feed.map((member) => member.name),

@@ -16,7 +16,7 @@ import { linkCodeOf } from '../base/refusals/frozen-link.ts';
 import { snapshotterProof } from '../base/snapshotter-login.ts';
 import type { RespValue } from '../resp/reply-parser.ts';
 import { openLink } from './link.ts';
-import { errorOf, passwordOf, type RespAddress, RespClient, textOf, type Arg } from './resp-client.ts';
+import { CommandRefused, errorOf, passwordOf, type RespAddress, RespClient, textOf, type Arg } from './resp-client.ts';
 
 /** Longest wait for an answer. A publish waits for a majority; a slower node won't answer at all. */
 const ANSWER_MS_MAX = 30_000;
@@ -36,12 +36,20 @@ export class RespPublisher implements Publisher {
   readonly #logger: Logger;
   readonly #name: string;
   readonly #secrets: readonly string[];
+  readonly #key: string | undefined;
   #silent = false;
   /** True during a stop, in which it is no news that no node answers. */
   isStopping = false;
 
-  /** `name`: this snapshotter's. `secrets`: the cluster's, which it tries before the login in an address. */
-  constructor(addresses: readonly RespAddress[], logger: Logger, name: string, secrets: readonly string[] = []) {
+  /** `name`: this snapshotter's. `secrets`: the cluster's, which it tries before the login in an address. `key`: its node's, for members that refuse that login. */
+  constructor(
+    addresses: readonly RespAddress[],
+    logger: Logger,
+    name: string,
+    secrets: readonly string[] = [],
+    key?: string,
+  ) {
+    this.#key = key;
     this.#secrets = secrets;
     this.#logger = logger;
     this.#name = name;
@@ -59,12 +67,16 @@ export class RespPublisher implements Publisher {
         key,
         before.get(key) ?? {
           address,
-          publishing: new Connection(address, this.#secrets),
-          reporting: new Reporting(new Connection(address, this.#secrets)),
+          publishing: this.#connectionTo(address),
+          reporting: new Reporting(this.#connectionTo(address)),
         },
       );
     }
     for (const [key, member] of before) if (!this.#members.has(key)) close(member);
+  }
+
+  #connectionTo(address: RespAddress): Connection {
+    return new Connection(address, this.#secrets, this.#key);
   }
 
   async publish({
@@ -80,7 +92,7 @@ export class RespPublisher implements Publisher {
     if (moved !== null) {
       // The first member is the snapshotter's own node, whose password may hold nowhere else.
       const { user, password, tls } = [...this.#members.values()].at(-1)!.address;
-      const elsewhere = new Connection({ host: moved[1]!, port: Number(moved[2]), user, password, tls }, this.#secrets);
+      const elsewhere = this.#connectionTo({ host: moved[1]!, port: Number(moved[2]), user, password, tls });
       try {
         error = errorOf(await elsewhere.ask(args));
       } finally {
@@ -184,17 +196,24 @@ function close({ publishing, reporting }: Member): void {
 class Connection {
   readonly #address: RespAddress;
   readonly #secrets: readonly string[];
+  readonly #key: string | undefined;
   #client: RespClient | undefined;
   #closed = false;
 
-  constructor(address: RespAddress, secrets: readonly string[]) {
+  constructor(address: RespAddress, secrets: readonly string[], key: string | undefined) {
+    this.#key = key;
     this.#address = address;
     this.#secrets = secrets;
   }
 
   async ask(args: readonly Arg[]): Promise<RespValue> {
     if (this.#client?.closed !== false) this.#client = await this.#open();
-    const client = this.#client;
+    const reply = await this.#send(this.#client, args);
+    const byKey = LOCKED_OUT.test(errorOf(reply) ?? '') ? await this.#byKey() : undefined;
+    return byKey === undefined ? reply : this.#send((this.#client = byKey), args);
+  }
+
+  async #send(client: RespClient, args: readonly Arg[]): Promise<RespValue> {
     // `close()` was called while connecting: drop the connection; the request fails as if it had broken.
     if (this.#closed) client.close();
     const reply = await answerOf(client, args);
@@ -205,17 +224,30 @@ class Connection {
 
   /** A cluster without a secret is on one machine, and has an alert for that. Release 0.17 takes the secret too. */
   async #open(): Promise<RespClient> {
-    if (this.#secrets.length === 0) return RespClient.connect(this.#address);
-    return (await this.#bySecret()) ?? (await openLink(this.#address, { secrets: this.#secrets })).client;
+    const secrets = this.#secrets;
+    if (secrets.length > 0)
+      return (await this.#bySecret(secrets)) ?? (await openLink(this.#address, { secrets })).client;
+    try {
+      return await RespClient.connect(this.#address);
+    } catch (thrown) {
+      const byKey = thrown instanceof CommandRefused ? await this.#byKey() : undefined;
+      if (byKey === undefined) throw thrown;
+      return byKey;
+    }
+  }
+
+  /** Comes after the password, since a member that lacks the key notes a failed login. */
+  async #byKey(): Promise<RespClient | undefined> {
+    return this.#key === undefined ? undefined : await this.#bySecret([this.#key]);
   }
 
   /**
    * Returns undefined if the member takes none of the secrets: it may have no data. The other
    * login then needs a new connection, since a member with too many clients closes this one.
    */
-  async #bySecret(): Promise<RespClient | undefined> {
+  async #bySecret(secrets: readonly string[]): Promise<RespClient | undefined> {
     const { client } = await openLink({ ...this.#address, user: undefined, password: '' }, { secrets: this.#secrets });
-    for (const secret of this.#secrets) {
+    for (const secret of secrets) {
       const challenge = await answerOf(client, LOGIN);
       if (errorOf(challenge) !== undefined) break;
       const verdict = await answerOf(client, [...LOGIN, snapshotterProof(secret, textOf(challenge))]);

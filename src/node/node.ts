@@ -49,6 +49,8 @@ import { placementOf } from '../server/config/member-directives.ts';
 import { ARCHIVE_SHARE, DRAIN_SHARE, MOVE_SHARE } from '../server/config/shutdown-directives.ts';
 import type { StartService } from '../server/host.ts';
 import { LoginKeeper } from '../server/sessions/login-keeper.ts';
+import { SnapshotterKeys } from '../server/sessions/snapshotter-keys.ts';
+import { snapshotterKeyOf } from '../base/snapshotter-login.ts';
 import { Server } from '../server/server.ts';
 import { drain } from '../server/sessions/drain.ts';
 import { createClientListener } from '../server/sockets/client-listener.ts';
@@ -368,7 +370,8 @@ export class Node {
     const { nodeId, clusterId, members } = ready;
     const isRestored = config.files.names(config.values.dir).includes(RestoreFile.folder);
     const identity = identityIn(config.values);
-    const isNewMember = Boolean(identity?.rejoining) || (identity?.joined === true && ready.lastIndex === 0);
+    const isEmpty = ready.lastIndex === 0;
+    const isNewMember = Boolean(identity?.rejoining) || (identity?.joined === true && isEmpty);
     const dialler = new Dialler(config.values, this.#tls);
     const cipher = this.#dataFiles();
     return new Server({
@@ -376,9 +379,13 @@ export class Node {
       table: machine.table,
       services: [
         ...services,
-        (server) => new ChangedLines(server, { isRestored, isNewMember }, cipher),
+        (server) => new ChangedLines(server, { isRestored, isNewMember, isEmpty }, cipher),
         (server) => new LoginKeeper(server, cipher, guardsDefaultIn(config.values)),
         () => dialler,
+        (server) =>
+          config.values['cluster-secret'] === ''
+            ? new SnapshotterKeys(server, snapshotterKeyOf(this.#processPassword))
+            : {},
       ],
       clock: this.#clock,
       entropy: this.#entropy,

@@ -116,6 +116,11 @@ export class PeerQuestions {
     this.#options = options;
   }
 
+  /** Other members, witnesses included. */
+  get others(): readonly MemberVersion[] {
+    return [...this.#members.values()];
+  }
+
   /** Raft ids of the other members with data, connected or not. */
   get members(): number[] {
     return [...this.#members.values()].flatMap(({ id, hasData }) => (hasData === false ? [] : id));

@@ -78,6 +78,8 @@ export interface Service {
   /** Called when the leader or this node's role in Raft has changed. */
   stateChanged?(): void;
   peersMet?(): void;
+  /** Returns the keys by which snapshotters may log in, besides the cluster-secret. */
+  snapshotterKeys?(): readonly string[];
   /** Called with each message that a client of this node publishes on a channel. */
   published?(channel: Uint8Array, message: Uint8Array): void;
   /** Called before replies are sent, outside apply. */

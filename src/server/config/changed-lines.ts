@@ -38,6 +38,7 @@ import {
   CurrentNote,
   editedNote,
   firstNote,
+  type Inquiry,
   isNote,
   type Lines,
   type LineValue,
@@ -80,6 +81,8 @@ export interface DirectoryOrigin {
   readonly isRestored: boolean;
   /** True if the directory was made for a cluster that ran already, and the node has yet to catch up. */
   readonly isNewMember: boolean;
+  /** True if the node's log was empty at its start. */
+  readonly isEmpty: boolean;
 }
 
 export class ChangedLines implements Service, LineKeeper {
@@ -94,6 +97,8 @@ export class ChangedLines implements Service, LineKeeper {
   readonly #current: CurrentNote;
   readonly #logins: NotedLogins;
   readonly #membersPassword: MembersPassword;
+  /** True if the inquiry is noted before the start counts, so that a restart meanwhile opens nothing. */
+  readonly #notesEarly: boolean;
   /** Lines of this note with edits to log, and those that are overruled. There may be thousands of users to search. */
   #found:
     { readonly note: Note; readonly edited: readonly Edited[]; readonly overruled: readonly string[] } | undefined;
@@ -108,12 +113,13 @@ export class ChangedLines implements Service, LineKeeper {
   /** Time at which to send that record again; 0 unless it has failed. */
   #resendMs = 0;
 
-  constructor(server: Host, { isRestored, isNewMember }: DirectoryOrigin, cipher?: NoteCipher) {
+  constructor(server: Host, { isRestored, isNewMember, isEmpty }: DirectoryOrigin, cipher?: NoteCipher) {
     this.#server = server;
     this.#bornMs = server.monotonicMs();
     this.#file = new NoteFile(notePlaceOf(server, cipher), NOTE_FILE);
     const { clusterId, config } = server.options;
-    const found = this.#file.loadOfAnyCluster(isNote);
+    const loaded = this.#file.loadOfAnyCluster(isNote);
+    const [found, early] = loaded?.version === 0 ? [undefined, loaded] : [loaded, undefined];
     const stored = (this.#saved = found?.cluster === clusterId ? found : undefined);
     this.#former = stored === undefined ? found : undefined;
     this.#followsRestore = isRestored && stored === undefined;
@@ -124,12 +130,18 @@ export class ChangedLines implements Service, LineKeeper {
     const settings = new Set(stored && settingNamesAt(stored.version).map(lineOf));
     const isCovered = (name: string): boolean => settings.has(name) || userOfLine(name) !== undefined;
     this.#current.note = before ? editedNote(before, lines, isCovered, this.#newId) : firstNote(clusterId, lines);
+    if (early !== undefined) this.#current.change({ password: early.password });
     this.#logins.noteStart();
+    const first = isNewMember ? 'holds-clients' : isEmpty || isRestored ? 'serves' : undefined;
+    const inquiry = this.#logins.password !== undefined ? undefined : loaded === undefined ? first : loaded.inquiry;
+    this.#current.change({ inquiry });
+    this.#notesEarly = early !== undefined || (loaded === undefined && inquiry === 'holds-clients');
+    this.#noteEarly();
     this.#membersPassword = new MembersPassword({
-      questions: server.questions,
-      mustAsk: isNewMember && stored === undefined && this.#logins.password === undefined,
+      server,
+      inquiry,
       ownPassword: () => (server.engine.machine.users.isDefaultSet ? undefined : this.#logins.password),
-      learn: (password) => void (this.#logins.lostPassword = password),
+      advanced: this.#inquiryAdvanced,
     });
     config.lineKeeper = this;
   }
@@ -139,6 +151,18 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   readonly #newId = (): string => randomHex(this.#server.options.entropy, ID_DIGITS);
+
+  readonly #inquiryAdvanced = (inquiry: Inquiry | undefined, password: string | undefined): void => {
+    this.#current.change({ inquiry });
+    if (password !== undefined) this.#logins.lostPassword = password;
+    this.#noteEarly();
+  };
+
+  #noteEarly(): void {
+    const { cluster, inquiry, password } = this.#note;
+    if (this.#notesEarly && this.#saved === undefined)
+      this.#file.save({ ...firstNote(cluster, new Map()), inquiry, password });
+  }
 
   get isLogging(): boolean {
     return this.awaitsPassword || (this.#resendMs === 0 && this.#edited.length > 0 && !this.#awaitsUpgrade);
@@ -155,7 +179,7 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   get awaitsPassword(): boolean {
-    if (this.#membersPassword.isKnown) return false;
+    if (!this.#membersPassword.holdsClients) return false;
     const { bootstrapped, users } = this.#server.engine.machine;
     return bootstrapped && !users.isDefaultSet;
   }
@@ -189,17 +213,16 @@ export class ChangedLines implements Service, LineKeeper {
   }
 
   peersMet(): void {
-    const { engine, questions } = this.#server;
-    if (this.#membersPassword.isKnown || (engine.leader === 0 && questions.connected.length === 0)) return;
-    this.#membersPassword.ask(engine.isLeader);
+    this.#membersPassword.ask();
   }
 
   stateChanged(): void {
+    this.#membersPassword.ask();
     this.applied();
   }
 
   tick(): void {
-    this.peersMet();
+    this.#membersPassword.ask();
     this.#review();
     this.#file.retry();
   }

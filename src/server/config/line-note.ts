@@ -1,11 +1,12 @@
 // Note of the replicated values that a node's file, environment and flags gave at its last start, and the rules by which
 // it changes. It is the file `lines.json` in the data directory:
 //   {cluster, version, sinceMs, lines: {"setting maxmemory": NotedLine}, had: {"setting maxmemory": Had},
-//    seen: {"user app": Seen}, password, hidden, restored}
+//    seen: {"user app": Seen}, password, inquiry, hidden, restored}
 // A line's name is the kind and the name of its item (src/commands/stamps.ts). A user's value is a hash (login-lines.ts).
 //
 // Valid: the fields have their types. A note of another cluster counts only for the users' lines: a restore has
-// carried it over (src/log/disk/successor-dir.ts).
+// carried it over (src/log/disk/successor-dir.ts). A note of version 0 counts only for `password` and `inquiry`: a new
+// member has written it before its first start counted.
 import { must } from '../../base/assert.ts';
 import { isCount, isRecord } from '../../base/checks.ts';
 import { OF_REQUIREPASS, REMOVED, userOfLine } from '../../engine/machine/line-edits.ts';
@@ -57,6 +58,9 @@ export interface Had {
   readonly assumed?: string | undefined;
 }
 
+/** State of a node that asks the members for their requirepass (members-password.ts). */
+export type Inquiry = 'holds-clients' | 'serves';
+
 export interface Note {
   readonly cluster: string;
   /** Machine version of the log. Lines of items that came later may be missing, and so count as unchanged. */
@@ -70,6 +74,7 @@ export interface Note {
   readonly seen: Readonly<Record<string, Seen>>;
   /** Slow hash of the last requirepass that was not empty. It is dropped once the cluster has set the user default. */
   readonly password?: string | undefined;
+  readonly inquiry?: Inquiry | undefined;
   /** Value of the last requirepass that a line of the user default has hidden. The cluster may have replaced it. */
   readonly hidden?: string | undefined;
   /** Times of the last changes of the restored users that differed from the files, by the names of their lines. */

@@ -1,21 +1,29 @@
-// Tells a new or replaced member that has no requirepass whether the others have one. Until the cluster has set the user
-// default, the log does not say so, and the member would serve all data to everybody.
+// Tells a new node that has no requirepass whether the other members have one. Until the cluster has set the user default,
+// the log does not say so, and the node would serve all data to everybody.
 //
 // What must hold:
 // - Only the password's slow hash travels.
-// - Silence is no answer, and neither is that of a member which is asking too.
+// - The node asks until it has a password, or until every member has answered, however long one is away.
+// - The node's clients wait only if it joins a cluster, since that has data. Members that are down delay them by
+//   ABSENT_MS_MAX at most.
 import { isRecord } from '../../base/checks.ts';
 import { slowHashHex } from '../../base/sha.ts';
 import { hashOfRequirepass } from '../../commands/acl/user.ts';
+import { hasLineEdits } from '../../old/settings.ts';
+import type { ServerHost } from '../host.ts';
 import type { Outcome, PeerQuestions } from '../peer-questions.ts';
 import { jsonCodec, NOTHING, type Topic } from '../peer-topics.ts';
+import type { Inquiry } from './line-note.ts';
 
 const ANSWER_MS_MAX = 1000;
+/** Longest wait for the other members, once the leader has proved unable to tell. */
+export const ABSENT_MS_MAX = 2000;
 
 interface Answer {
   /** Slow hash of the requirepass that guards the member. */
   readonly password?: string | undefined;
-  readonly isAsking?: boolean;
+  /** True if the member's lack of a password says nothing about the others. */
+  readonly isUnsure?: boolean;
 }
 
 const isAnswer = (value: unknown): value is Answer => isRecord(value) && typeof (value['password'] ?? '') === 'string';
@@ -24,43 +32,79 @@ const TOPIC: Topic<null, Answer> = { name: 'requirepass', question: NOTHING, ans
 /** Makes a witness answer. A replaced member may get the whole log from it. */
 export function tellPasswordAsWitness(questions: PeerQuestions, requirepass: string): void {
   questions.answerWith(TOPIC, () =>
-    requirepass === '' ? {} : { password: slowHashHex(hashOfRequirepass(requirepass)) },
+    requirepass === '' ? { isUnsure: true } : { password: slowHashHex(hashOfRequirepass(requirepass)) },
   );
 }
 
 export interface MembersPasswordOptions {
-  readonly questions: PeerQuestions;
-  readonly mustAsk: boolean;
+  readonly server: Pick<ServerHost, 'engine' | 'monotonicMs' | 'questions'>;
+  readonly inquiry: Inquiry | undefined;
   readonly ownPassword: () => string | undefined;
-  /** Takes the members' answer, once. */
-  readonly learn: (password: string | undefined) => void;
+  /** Takes each later state of the inquiry, and the password with which it ends. */
+  readonly advanced: (inquiry: Inquiry | undefined, password: string | undefined) => void;
 }
 
 export class MembersPassword {
   readonly #options: MembersPasswordOptions;
-  #state: 'unknown' | 'asked' | 'known';
+  #inquiry: Inquiry | undefined;
+  /** Members that were asked, by Raft id. An answer has no password, or the inquiry would be over. */
+  readonly #asked = new Map<number, Answer | 'awaited'>();
+  #waitsUntilMs = Infinity;
 
   constructor(options: MembersPasswordOptions) {
     this.#options = options;
-    this.#state = options.mustAsk ? 'unknown' : 'known';
-    options.questions.answerWith(TOPIC, () => ({ password: options.ownPassword(), isAsking: !this.isKnown }));
+    this.#inquiry = options.inquiry;
+    options.server.questions.answerWith(TOPIC, () => ({
+      password: options.ownPassword(),
+      isUnsure: this.holdsClients,
+    }));
   }
 
-  get isKnown(): boolean {
-    return this.#state === 'known';
+  get holdsClients(): boolean {
+    return this.#inquiry === 'holds-clients';
   }
 
-  /** Asks the members, unless that is done or under way. A node that `leads` may have outlived all that knew. */
-  ask(leads: boolean): void {
-    if (this.#state !== 'unknown') return;
-    this.#state = 'asked';
-    const answered = ({ answers, silent, skipped }: Outcome<Answer>): void => {
-      const known = [...answers.values()].filter(({ isAsking }) => isAsking !== true);
-      // Members of 0.17.1 are skipped: they cannot tell.
-      const isOver = known.length > 0 || skipped.length > 0 || (leads && silent.length === 0);
-      this.#state = isOver ? 'known' : 'unknown';
-      if (isOver) this.#options.learn(known.find(({ password }) => password !== undefined)?.password);
-    };
-    this.#options.questions.ask(TOPIC, null, answered, { waitMs: ANSWER_MS_MAX, withWitnesses: true });
+  /** Asks the connected members that have not answered yet. */
+  ask(): void {
+    if (this.#inquiry === undefined) return;
+    const { questions } = this.#options.server;
+    for (const { id, machineVersion } of questions.others) {
+      if (!hasLineEdits(machineVersion) || this.#asked.has(id)) continue;
+      this.#asked.set(id, 'awaited');
+      const options = { to: [id], waitMs: ANSWER_MS_MAX, withWitnesses: true };
+      questions.ask(TOPIC, null, (outcome) => this.#take(id, outcome), options);
+    }
+    this.#judge();
+  }
+
+  #take(id: number, { answers }: Outcome<Answer>): void {
+    const answer = answers.get(id);
+    if (answer === undefined) return void this.#asked.delete(id);
+    this.#asked.set(id, answer);
+    if (answer.password === undefined) this.#judge();
+    else this.#advance(undefined, answer.password);
+  }
+
+  #judge(): void {
+    const { engine, questions } = this.#options.server;
+    const { others } = questions;
+    // The list is also empty until consensus has named the members.
+    if (others.length === 0 && !engine.isLeader) return;
+    const unheard = others.filter(({ id }) => typeof this.#asked.get(id) !== 'object');
+    if (unheard.length === 0) return this.#advance(undefined);
+    if (!this.holdsClients) return;
+    // A member of 0.17.1 can tell only after its upgrade.
+    const awaited = unheard.filter(({ machineVersion }) => machineVersion === 0 || hasLineEdits(machineVersion));
+    const nowMs = this.#options.server.monotonicMs();
+    if (engine.leader === 0 || awaited.some(({ id }) => id === engine.leader)) this.#waitsUntilMs = Infinity;
+    else this.#waitsUntilMs = Math.min(this.#waitsUntilMs, nowMs + ABSENT_MS_MAX);
+    const isDenied = this.#asked.values().some((answer) => answer !== 'awaited' && answer.isUnsure !== true);
+    if (isDenied || awaited.length === 0 || nowMs >= this.#waitsUntilMs) this.#advance('serves');
+  }
+
+  #advance(inquiry: Inquiry | undefined, password?: string): void {
+    if (this.#inquiry === undefined) return;
+    this.#inquiry = inquiry;
+    this.#options.advanced(inquiry, password);
   }
 }

@@ -275,7 +275,9 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
   logInSnapshotter(session: SessionApi, proof: string): string | undefined {
     const challenge = this.#challenges.get(session);
     this.#challenges.delete(session);
-    const secrets = loginSecretsOf(clusterSecretsOf(this.#server.options.config.values));
+    const { options, services } = this.#server;
+    const keys = services.flatMap((service) => service.snapshotterKeys?.() ?? []);
+    const secrets = [...loginSecretsOf(clusterSecretsOf(options.config.values)), ...keys];
     const isProven =
       challenge !== undefined && secrets.some((secret) => isSame(proof, snapshotterProof(secret, challenge)));
     this.#logInBySecret(session, SNAPSHOTTER_USER, 'HOLDFAST SNAPSHOTTERLOGIN', isProven);

@@ -58,11 +58,11 @@ test('a new password closes every node to the old one, and a snapshotter with th
   await until('the warning', () => /requirepass .* no longer applies/.test(set.log(1)));
 });
 
-test("without a cluster-secret, a snapshotter outlives a new password by its node's process password", async () => {
+test('without a cluster-secret, a snapshotter outlives a new password, at its own node and at the other', async () => {
   const set = await StatefulSet.make(2);
   const store = ['--object-store', fs.mkdtempSync(`${set.dir}/bucket`)];
-  // A single node would make a secret. Beside a witness, the snapshotter's own node is always the leader.
-  set.directives = (pod) => ['--cluster-secret', '', ...store, '--member-data', pod === 0 ? 'yes' : 'no'];
+  // A single node would make a secret.
+  set.directives = (pod) => ['--cluster-secret', '', ...store, '--snapshotter', pod === 1 ? 'yes' : 'no'];
   set.start(0, 1);
   await set.voting(0, 1);
   await until('the new password', async () => {
@@ -71,10 +71,12 @@ test("without a cluster-secret, a snapshotter outlives a new password by its nod
     return false;
   });
   // The restart ends the connection that the snapshotter made while no password was needed.
-  await set.kill(0);
-  set.start(0);
-  await answers(set, 0, 'new', 'SET k 1', /^OK$/);
-  await answers(set, 0, 'new', 'SAVE', /^OK$/);
+  await set.kill(1);
+  set.start(1);
+  for (const pod of [1, 0]) {
+    await answers(set, pod, 'new', `SET k ${pod}`, /^OK$/);
+    await answers(set, pod, 'new', 'SAVE', /^OK$/);
+  }
 });
 
 test('a witness and a member that was down refuse replaced logins, and their notes are encrypted', async () => {

@@ -29,6 +29,7 @@ export class Members {
   lacksSharedItems = false;
   isRestored = false;
   isNewMember = false;
+  isEmpty = false;
   readonly #running = new Map<number, ManualNode>();
   readonly #log: Uint8Array[];
   #passedMs = 0;
@@ -126,18 +127,22 @@ export class Members {
   }
 
   /** Starts a member on an empty directory. It has the log, but has met no member yet. */
-  replace(id: number, lines: string): ManualNode {
+  replace(id: number, lines: string, origin: 'isNewMember' | 'isEmpty' = 'isNewMember'): ManualNode {
     for (const file of [NOTE, '/data/logins.json']) this.filesOf(id).contents.delete(file);
-    this.isNewMember = true;
+    this[origin] = true;
     this.start(id, lines);
-    this.isNewMember = false;
+    this[origin] = false;
     return this.node(id);
   }
 
-  /** Connects a member to another, and delivers its questions and their answers. */
-  meet(id: number, other: number): void {
-    this.node(id).server.peersMet([{ id: other, name: `n${other}`, machineVersion: this.version }]);
+  /** Connects a member to another, and delivers its questions and their answers. An older one knows no topic. The third member is away. */
+  meet(id: number, other: number, machineVersion = MACHINE_VERSION): void {
+    const others = [1, 2, 3].filter((one) => one !== id);
+    this.node(id).server.peersMet(
+      others.map((one) => ({ id: one, name: `n${one}`, machineVersion: one === other ? machineVersion : 0 })),
+    );
     this.pass(STEP_MS);
+    if (machineVersion < MACHINE_VERSION) return;
     this.#deliver(id, other);
     this.#deliver(other, id);
   }

@@ -1,7 +1,8 @@
 // Edits of the aclfile, of `user` lines and of requirepass take effect at a restart, and undo no later change.
 import { describe, expect, test, vi } from 'vitest';
-import { MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
+import { MACHINE_VERSION, MACHINE_VERSION_FLOOR } from '../../../src/base/machine-version.ts';
 import { hashOf } from '../../../src/commands/acl/user.ts';
+import { ABSENT_MS_MAX } from '../../../src/server/config/members-password.ts';
 import { CONNECT_MS_MAX } from '../../../src/server/sessions/last-logins.ts';
 import { type ManualNode, ManualSocket } from '../manual-node.ts';
 import { ignore, Members, NOTE } from './line-members.ts';
@@ -385,6 +386,43 @@ describe('a replaced member without its requirepass', () => {
     expect(server.accounts.isOpen).toBe(true);
   });
 
+  test.each([MACHINE_VERSION_FLOOR, MACHINE_VERSION])('opens nothing by a restart, at version %i', (version) => {
+    const members = new Members('requirepass root', version);
+    members.replace(1, '');
+    members.start(1);
+    expect(members.node(1).server.accounts.isOpen).toBe(false);
+    members.meet(1, 2);
+    members.start(1);
+    expect(replyOf(members.node(1), 'PING')).toBe('-NOAUTH');
+  });
+
+  test('waits briefly for a member that is down if the leader cannot tell, and asks it on its return', () => {
+    const members = new Members('requirepass root', MACHINE_VERSION_FLOOR);
+    const { accounts } = members.replace(1, '').server;
+    members.lead(1);
+    members.meet(1, 2, MACHINE_VERSION_FLOOR);
+    expect(accounts.isOpen).toBe(false);
+    members.pass(ABSENT_MS_MAX + 200);
+    expect(accounts.isOpen).toBe(true);
+    members.start(1);
+    expect(members.node(1).server.accounts.isOpen).toBe(true);
+    members.meet(1, 3);
+    expect(members.node(1).server.accounts.isOpen).toBe(false);
+  });
+
+  test('waits for a leader that is silent, and not at all among members of 0.17.1', () => {
+    const members = new Members('', MACHINE_VERSION_FLOOR);
+    const { server } = members.replace(1, '');
+    const meetAll = (machineVersion: number): void =>
+      server.peersMet([2, 3].map((id) => ({ id, name: `n${id}`, machineVersion })));
+    members.lead(1);
+    meetAll(MACHINE_VERSION);
+    members.pass(2 * ABSENT_MS_MAX);
+    expect(server.accounts.isOpen).toBe(false);
+    meetAll(MACHINE_VERSION_FLOOR);
+    expect(server.accounts.isOpen).toBe(true);
+  });
+
   test('gets its line back, and the next change of the password counts on another member', () => {
     const members = new Members('requirepass root');
     members.replace(1, '');
@@ -396,6 +434,19 @@ describe('a replaced member without its requirepass', () => {
     members.restart(2, 'requirepass new');
     expect([valid(members), members.alerts]).toEqual([['default new'], []]);
   });
+});
+
+test('a founder without a requirepass serves at once, and takes that of a member that comes after a restart', () => {
+  const members = new Members('requirepass root');
+  members.replace(2, '', 'isEmpty');
+  expect(members.replace(1, '', 'isEmpty').server.accounts.isOpen).toBe(true);
+  members.meet(1, 2);
+  members.lead(1);
+  members.commit(1);
+  members.restart(1);
+  const client = members.node(1).connect();
+  members.meet(1, 3);
+  expect([client.closing, members.node(1).server.accounts.isOpen]).toEqual([true, false]);
 });
 
 describe('an absence', () => {
