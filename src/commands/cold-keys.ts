@@ -6,7 +6,7 @@ import type { Database } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import { ValueType } from '../store/keyspace/types.ts';
 import type { Stub } from '../store/tier/stubs.ts';
-import { keyFlagsOf, pushKeyPositions } from './key-positions.ts';
+import { keyFlagsIn, pushKeyPositions } from './key-positions.ts';
 import type { CommandSpec } from './spec.ts';
 import { pushColdBlocks } from './stream/cold-blocks.ts';
 import { streamsOf } from './stream/values.ts';
@@ -17,7 +17,7 @@ const NO_BYTES = new Uint8Array(0);
 
 /** False for a key that is overwritten or removed. */
 function readsValue(spec: CommandSpec, args: Args, ordinal: number): boolean {
-  const flags = spec.keyFlagsFrom?.(args, ordinal) ?? keyFlagsOf(spec, ordinal);
+  const flags = keyFlagsIn(spec, args, ordinal);
   return !flags.includes('OW') && !flags.includes('RM');
 }
 

@@ -38,6 +38,10 @@ export function keyFlagsOf(spec: CommandDeclaration, ordinal: number): readonly 
   return groups[Math.min(ordinal, groups.length - 1)]!;
 }
 
+/** Returns the flags of a key in this call, which may depend on its options. */
+export const keyFlagsIn = (spec: CommandDeclaration, args: Args, ordinal: number): readonly string[] =>
+  spec.keyFlagsFrom?.(args, ordinal) ?? keyFlagsOf(spec, ordinal);
+
 export function keySpecCount(spec: CommandDeclaration): number {
   if (spec.keys.first === 0 && spec.keysFrom === undefined && spec.keysCountedAt === undefined) return 0;
   return 1 + (spec.keyFlags ?? []).filter((flag) => flag === NEXT_KEY).length;

@@ -391,6 +391,7 @@ export interface ServerHost extends ServerApi {
     readonly ownRoomBytes: number;
     budgetBytes(connectionBytes: number): number | undefined;
     readonly lowestRoomBytes: number;
+    readonly heldBytes: number;
     readonly isInForce: boolean;
     readonly changesError: string;
     /** Longest reply that fits beside the data. */

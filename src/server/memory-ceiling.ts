@@ -116,7 +116,7 @@ export class MemoryCeiling {
 
   /** Returns true if the data are so near this ceiling that it refuses writes, or at least large ones. */
   isFullAt(ceilingBytes: number): boolean {
-    return this.#rules(ceilingBytes) && this.#heldBytes >= CEILING_SHARE_FULL * ceilingBytes;
+    return this.#rules(ceilingBytes) && this.heldBytes >= CEILING_SHARE_FULL * ceilingBytes;
   }
 
   /** True for a cache that would fill up to the ceiling, and then refuse writes instead of evicting. */
@@ -125,18 +125,18 @@ export class MemoryCeiling {
     return this.#rules(this.lowestUsualBytes) && maxmemory > 0 && maxmemoryPolicy !== 'noeviction';
   }
 
-  /** 0 while the node has no data yet. */
-  get #heldBytes(): number {
+  /** Data that count towards the ceiling; 0 while the node has none yet. */
+  get heldBytes(): number {
     const { machine } = this.#server.engine;
     if (!machine.bootstrapped) return 0;
     const { keyspace } = machine;
     return keyspace.usedBytes - keyspace.pendingFreeBytes + this.#otherBytes;
   }
 
-  /** Part of `#heldBytes` that is in memory. */
+  /** Part of `heldBytes` that is in memory. */
   get #residentBytes(): number {
     const { machine } = this.#server.engine;
-    return machine.bootstrapped ? Math.min(this.#heldBytes, machine.keyspace.residentBytes + this.#otherBytes) : 0;
+    return machine.bootstrapped ? Math.min(this.heldBytes, machine.keyspace.residentBytes + this.#otherBytes) : 0;
   }
 
   get #otherBytes(): number {
@@ -182,11 +182,11 @@ export class MemoryCeiling {
 
   /** Data that still fit below the lowest ceiling; negative above it, Infinity without one. */
   get lowestRoomBytes(): number {
-    return this.lowest.bytes === 0 ? Infinity : this.lowest.bytes - this.#heldBytes;
+    return this.lowest.bytes === 0 ? Infinity : this.lowest.bytes - this.heldBytes;
   }
 
   get isReached(): boolean {
-    return this.lowest.bytes > 0 && this.#heldBytes >= this.lowest.bytes;
+    return this.lowest.bytes > 0 && this.heldBytes >= this.lowest.bytes;
   }
 
   /** True if the data are at the usual ceiling, and indexes that are filled anew would give back half of the margin. */
@@ -201,7 +201,7 @@ export class MemoryCeiling {
   /** Names the vacant rows of indexes if they make the difference, since `used_memory` leaves them out. */
   get #vacancy(): string {
     const { vacantBytes } = this.#server.engine;
-    if (vacantBytes < MiB || this.#heldBytes - vacantBytes >= this.lowest.bytes) return '';
+    if (vacantBytes < MiB || this.heldBytes - vacantBytes >= this.lowest.bytes) return '';
     return `; the ceiling also counts ${Math.floor(vacantBytes / MiB)} MiB of unused rows in search indexes`;
   }
 
@@ -228,7 +228,7 @@ export class MemoryCeiling {
   copyError(dataBytes?: number): string | undefined {
     const usualBytes = this.lowestUsualBytes;
     if (usualBytes === 0) return undefined;
-    if ((dataBytes ?? this.#heldBytes) > usualBytes + excessBytesOf(usualBytes))
+    if ((dataBytes ?? this.heldBytes) > usualBytes + excessBytesOf(usualBytes))
       return `the primary's data exceed ${this.#name}: ${this.#remedy}`;
     // A full copy replaces the data together with their holes, so only changes wait for defragmentation.
     if (dataBytes !== undefined || this.lowest.usualBytes === undefined || !this.isReached) return undefined;
@@ -284,7 +284,7 @@ export class MemoryCeiling {
     // A `maxmemory` that rules alone does not count the vacant rows of indexes, so the ceiling must come into force.
     const isOverrun = this.room.bytes < 0 && this.room.areIndexesWasteful && !this.#rules(usual.bytes);
     if (!isShort && !isOverrun) return usual;
-    let bytes = this.room.ceilingBytes(this.#heldBytes);
+    let bytes = this.room.ceilingBytes(this.heldBytes);
     if (isOverrun) bytes = Math.min(bytes, Math.max(MiB, usual.bytes - MiB));
     if (this.own.usualBytes !== undefined && this.#server.monotonicMs() - this.#loweredMs < RISE_MS)
       bytes = Math.min(bytes, this.own.bytes);

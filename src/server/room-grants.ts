@@ -6,7 +6,7 @@
 //   leader, count against it.
 // - A held write gets a new grant. That one may refuse it only if no eviction and no freeing of memory would help.
 // - A cluster without a limit gets no grant, and an idle one none after its first.
-import { type Account, CEILING, LARGE_GROWTH_BYTES, MAXMEMORY, wearOf } from '../commands/growth/room.ts';
+import { type Account, CEILING, LARGE_GROWTH_BYTES, MAXMEMORY, OVERDRAFT, wearOf } from '../commands/growth/room.ts';
 import { RecordKind } from '../engine/machine/record-codec.ts';
 import { putGrant } from '../engine/machine/room-records.ts';
 import type { Eviction } from './eviction.ts';
@@ -32,6 +32,9 @@ function isOutdated(account: Account | undefined, roomBytes: number): boolean {
   );
 }
 
+const stageOf = (roomBytes: number, slackBytes: number): number =>
+  Number(roomBytes <= 0) + Number(roomBytes + slackBytes <= 0);
+
 export class RoomGrants implements Service {
   readonly #server: Host;
   readonly #maxmemory: Eviction;
@@ -39,6 +42,9 @@ export class RoomGrants implements Service {
   readonly #limits: readonly Eviction[];
   /** State of the last grant. After a failure the next one waits for a tick. */
   #state: 'applied' | 'sent' | 'failed' = 'applied';
+  /** Sizes of the data at which the overdraft's two stages end. Followers keep them too, for a change of leader. */
+  #firstStageBytes = Infinity;
+  #secondStageBytes = Infinity;
 
   constructor(server: Host, { eviction, caches }: MemoryJudges) {
     this.#server = server;
@@ -48,6 +54,7 @@ export class RoomGrants implements Service {
 
   tick(): void {
     if (this.#state === 'failed') this.#state = 'applied';
+    this.#placeStages();
     this.applied();
   }
 
@@ -56,6 +63,7 @@ export class RoomGrants implements Service {
     const { machine } = engine;
     if (this.#state !== 'applied' || !engine.isLeader || engine.loading || machine.old.growthIsNotCounted) return;
     const { room } = machine;
+    this.#placeStages();
     const isDue = this.#isDue;
     if (!room.isGrantOwed && !isDue) return;
     const isMakingRoom = this.#makeRoom();
@@ -71,17 +79,44 @@ export class RoomGrants implements Service {
     );
   }
 
-  #accountOf(scope: number): Account | undefined {
-    const { accounts } = this.#server.engine.machine.room;
-    for (let i = 0; i < accounts.length; i++) if (accounts[i]!.scope === scope) return accounts[i];
-    return undefined;
+  /**
+   * Lets the overdraft begin where the ceiling's slack ends. Data that were above that before, as after a lowered limit,
+   * get the same room above their lowest size since.
+   */
+  #placeStages(): void {
+    const { ceiling, engine } = this.#server;
+    const { bytes } = ceiling.lowest;
+    if (bytes === 0 || engine.loading) return void (this.#firstStageBytes = this.#secondStageBytes = Infinity);
+    const { heldBytes } = ceiling;
+    const stageBytes = Math.floor(excessBytesOf(bytes) / 2);
+    const lowestBytes = bytes + 3 * stageBytes;
+    this.#firstStageBytes = Math.max(lowestBytes, Math.min(this.#firstStageBytes, heldBytes + stageBytes));
+    const isPastFirst = heldBytes >= this.#firstStageBytes;
+    this.#secondStageBytes = isPastFirst ? Math.min(this.#secondStageBytes, heldBytes + stageBytes) : Infinity;
+  }
+
+  get #overdraftRoomBytes(): number {
+    return this.#firstStageBytes - this.#server.ceiling.heldBytes;
+  }
+
+  get #overdraftSlackBytes(): number {
+    return this.#secondStageBytes === Infinity ? 0 : this.#secondStageBytes - this.#firstStageBytes;
   }
 
   get #isDue(): boolean {
-    if (isOutdated(this.#accountOf(CEILING), this.#ceilingRoomBytes)) return true;
+    const { room } = this.#server.engine.machine;
+    if (isOutdated(room.accountOf(CEILING), this.#ceilingRoomBytes) || this.#isOverdraftOutdated) return true;
     for (const limit of this.#limits)
-      if (isOutdated(this.#accountOf(limit.database ?? MAXMEMORY), limit.roomBytes)) return true;
+      if (isOutdated(room.accountOf(limit.database ?? MAXMEMORY), limit.roomBytes)) return true;
     return false;
+  }
+
+  /** Apply refuses by the overdraft's stage without asking again, so a change of stage is always logged. */
+  get #isOverdraftOutdated(): boolean {
+    const account = this.#server.engine.machine.room.accountOf(OVERDRAFT);
+    if (account === undefined) return false;
+    const stage = stageOf(this.#overdraftRoomBytes, this.#overdraftSlackBytes);
+    return stage !== stageOf(account.roomBytes, account.slackBytes) || wearOf(account) > RENEWED_SHARE;
   }
 
   /** Memory of deleted values that is not freed yet. */
@@ -110,10 +145,11 @@ export class RoomGrants implements Service {
   #accounts(): Account[] {
     const accounts: Account[] = [];
     const add = (scope: number, roomBytes: number, slackBytes: number): void => {
-      const spentBytes = this.#accountOf(scope)?.spentBytes ?? 0;
+      const spentBytes = this.#server.engine.machine.room.accountOf(scope)?.spentBytes ?? 0;
       if (roomBytes !== Infinity) accounts.push({ scope, roomBytes, slackBytes, spentBytes });
     };
     add(CEILING, this.#ceilingRoomBytes, excessBytesOf(this.#server.ceiling.lowest.bytes) + this.#unfreedBytes);
+    add(OVERDRAFT, this.#overdraftRoomBytes, this.#overdraftSlackBytes);
     for (const limit of this.#limits) {
       const { roomBytes } = limit;
       add(limit.database ?? MAXMEMORY, roomBytes, roomBytes > 0 ? LARGE_GROWTH_BYTES : 0);

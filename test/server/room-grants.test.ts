@@ -5,7 +5,7 @@ import { MiB } from '../../src/base/limits.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { ROOM_PATIENCE_MS } from '../../src/server/sessions/held-writes.ts';
-import { pair } from '../features/standby/regions.ts';
+import { pair, type Region } from '../features/standby/regions.ts';
 import { ManualNode, type ManualSocket, resp, sentBy } from './manual-node.ts';
 
 /** Limit whose ceiling is 16 MiB. */
@@ -156,6 +156,19 @@ describe('at the ceiling', () => {
     expect(ask(node, ['EVAL', script, '0'], 'COPY template b')).toEqual([':1', expect.stringMatching(ABOVE_CEILING)]);
   });
 
+  test('a transaction counts the copies of a key that it makes itself', () => {
+    const node = leader(...LIMIT);
+    const replies = ask(node, 'MULTI', make('new'), ...times(10, (i) => `COPY new ${i}`), 'EXEC');
+    expect(replies.at(-1)).toMatch(/^-EXECABORT .* OOM /);
+  });
+
+  test('a long transaction of ordinary writes is not refused for what few of them make', () => {
+    const node = leader(...LIMIT);
+    const writes = times(6000, (i) => (i % 2 ? `ZADD z ${i} m${i}` : `INCRBYFLOAT f${i} 0.5`));
+    ask(node, ...writes);
+    expect(ask(node, 'MULTI', ...writes, 'EXEC')).toContain(`*${writes.length}`);
+  });
+
   test('a write whose grant does not come is refused in the end, and the next one runs', () => {
     const node = leader(...LIMIT);
     node.state('follower', 2, 2);
@@ -171,6 +184,66 @@ describe('at the ceiling', () => {
   });
 });
 
+describe.each([
+  ['the ceiling', LIMIT],
+  ['the ceiling and a lower maxmemory', [...LIMIT, '--maxmemory', '12mb']],
+])('writes that may pass %s', (_, directives) => {
+  /** Ceiling, slack, both stages of the overdraft, and one write that passes each. */
+  const BYTES_MAX = CEILING_BYTES + 8 * MiB + 2 * VALUE_BYTES;
+  const script = (text: string, i = 0): Command => ['EVAL', text, '0', `copy${i}`];
+  const POP = "redis.call('LPOP', 'jobs')";
+  const COPY = "return redis.call('COPY', 'template', ARGV[1])";
+  const DRAIN = script(`redis.call('ZREM', 'none', 'a') ${POP} return redis.call('RPUSH', 'done', 'b')`);
+
+  function withJobs(): ManualNode {
+    const node = leader(...directives);
+    ask(node, ['RPUSH', 'jobs', ...Array.from({ length: 1000 }, String)]);
+    return node;
+  }
+
+  test.each([
+    ['one script', (i: number) => [script(`${POP} ${COPY}`, i)]],
+    ['transactions', (i: number) => ['MULTI', 'LPOP jobs', script(`${POP} ${COPY}`, i), 'EXEC']],
+    ['scripts that first delete nothing', (i: number) => [script(`redis.call('DEL', '${i}') ${COPY}`, i)]],
+    ['allow-oom', (i: number) => [script(`#!lua flags=allow-oom\nreturn redis.call('SETBIT', ARGV[1], 4e6, 1)`, i)]],
+  ])('come to an end, and a queue can still be drained: %s', (_how, commands) => {
+    const node = withJobs();
+    const replies = ask(node, ...Array.from({ length: 100 }, (_, i) => commands(i)).flat());
+    expect(replies.at(-1)).toMatch(/^-OOM .*'maxmemory'/);
+    expect(usedBytes(node)).toBeLessThan(BYTES_MAX);
+    expect(successes(ask(node, ...times(500, () => DRAIN)))).toBe(500);
+  });
+
+  test('come to an end if they all look like draining, and run again once data are deleted', () => {
+    const node = withJobs();
+    ask(node, ...times(100, (i) => script(`${POP} local n = ${i} ${COPY}`, i)));
+    expect(usedBytes(node)).toBeLessThan(BYTES_MAX);
+    expect(ask(node, DRAIN)).toEqual([expect.stringMatching(/^-OOM /)]);
+    ask(node, 'DEL copy0 copy1 copy2');
+    expect([ask(node, DRAIN), node.machine.room.overdrawers]).toEqual([[':1'], []]);
+  });
+});
+
+test('reads of consumer groups come to an end above the ceiling', () => {
+  const node = leader(...LIMIT);
+  ask(node, ['EVAL', "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end", '0']);
+  ask(node, ...times(60, (i) => `XGROUP CREATE s g${i} 0`));
+  const client = send(
+    node,
+    times(60, (i) => `XREADGROUP GROUP g${i} c STREAMS s >`),
+  );
+  settle(node);
+  expect(client.take().includes('\r\n-OOM ')).toBe(true);
+  expect(usedBytes(node)).toBeLessThan(CEILING_BYTES + 10 * MiB);
+});
+
+test('a script drains a queue far above a limit that was lowered', () => {
+  const node = leader();
+  ask(node, ...copies(20), 'RPUSH jobs a', 'CONFIG SET memory-limit 256mb');
+  const drain = "redis.call('DEL', 'none') return redis.call('RPUSH', 'done', 'a')";
+  expect(ask(node, 'SET a b', ['EVAL', drain, '0'])).toEqual([expect.stringMatching(ABOVE_CEILING), ':1']);
+});
+
 describe('under maxmemory', () => {
   const bits = times(40, (i) => `SETBIT k${i} ${8 * 5 * MiB} 1`);
 
@@ -180,6 +253,16 @@ describe('under maxmemory', () => {
     expect(successes(replies)).toBe(4);
     expect(new Set(replies.slice(4))).toEqual(new Set(["-OOM command not allowed when used memory > 'maxmemory'."]));
   });
+
+  test.each(['BF.RESERVE k# 0.01 5000', 'SUNIONSTORE k# members', 'SETBIT k# 40000 1'])(
+    'a pipeline of writes that make some kilobytes each stops: %s',
+    (command) => {
+      const node = ManualNode.leader('--maxmemory', '2mb');
+      ask(node, ['SADD', 'members', ...Array.from({ length: 60 }, (_, i) => String(i).padEnd(50, 'm'))]);
+      ask(node, ...times(2000, (i) => command.replace('#', String(i))));
+      expect(usedBytes(node)).toBeLessThan(5 * MiB);
+    },
+  );
 
   test('a policy that evicts makes room for each of them', () => {
     const node = ManualNode.leader('--maxmemory', '18mb', '--maxmemory-policy', 'allkeys-lru');
@@ -254,16 +337,48 @@ describe('grants', () => {
   });
 });
 
-test('a standby stops before a write that does not fit, and applies it once it has more memory', async () => {
-  const { regions, a, b } = await pair();
-  b.ask('CONFIG SET memory-limit 256mb');
-  a.ask(make('large', 2 * CEILING_BYTES));
-  a.ask('SET behind 1');
-  await regions.until('the reason', () =>
-    b.node.server.info(undefined, ['following']).includes('next changes would exceed the memory ceiling of node n1'),
-  );
-  expect([b.ask('EXISTS large behind'), b.info('follow_data')]).toEqual([0, 'whole']);
-  b.ask('CONFIG SET memory-limit 0');
-  await regions.caughtUp(b, a);
-  expect(b.digest).toBe(a.digest);
+describe('a standby', () => {
+  async function smallStandby(): ReturnType<typeof pair> {
+    const clusters = await pair();
+    clusters.b.ask('CONFIG SET memory-limit 256mb');
+    return clusters;
+  }
+
+  /** Sends the commands as a transaction, so that they reach the standby in one step. */
+  function together(region: Region, commands: readonly Command[]): void {
+    for (const command of ['MULTI', ...commands, 'EXEC']) region.ask(command);
+  }
+
+  test.each([
+    ['one write', [make('large', 2 * CEILING_BYTES)]],
+    ['a write behind a deletion', ['DEL small', make('large', 2 * CEILING_BYTES)]],
+    ['copies of a new key', [make('large'), ...times(12, (i) => `COPY large ${i}`)]],
+  ])('stops before a step that does not fit, and applies it once it has more memory: %s', async (_, commands) => {
+    const { regions, a, b } = await smallStandby();
+    a.ask('SET small 1');
+    together(a, commands);
+    a.ask('SET behind 1');
+    await regions.until('the reason', () =>
+      b.node.server.info(undefined, ['following']).includes('next changes would exceed the memory ceiling of node n1'),
+    );
+    expect([b.ask('EXISTS large behind'), b.info('follow_data')]).toEqual([0, 'whole']);
+    b.ask('CONFIG SET memory-limit 0');
+    await regions.caughtUp(b, a);
+    expect(b.digest).toBe(a.digest);
+  });
+
+  test.each([
+    ['a deletion', ['DEL large', make('next', 14 * MiB)]],
+    ['an overwritten value', ['SET large 1', make('next', 14 * MiB)]],
+    ['a flush', ['FLUSHALL', make('next', 14 * MiB)]],
+    ['nothing but ordinary writes', times(3000, (i) => `ZADD z ${i} n${i}`)],
+  ])('applies a step that fits after %s', async (_, commands) => {
+    const { regions, a, b } = await smallStandby();
+    a.ask(make('large', 14 * MiB));
+    a.ask(['EVAL', "for i = 1, 1000 do redis.call('ZADD', 'z', i, i) end", '0']);
+    await regions.caughtUp(b, a);
+    together(a, commands);
+    await regions.caughtUp(b, a);
+    expect(b.digest).toBe(a.digest);
+  });
 });

@@ -9,7 +9,7 @@ import type { Old } from '../../old/old.ts';
 import type { Args } from '../../resp/args.ts';
 import { globMatchText } from '../common/glob.ts';
 import type { CommandDeclaration, Declarations } from '../declaration.ts';
-import { keyFlagsOf, pushKeyPositions } from '../key-positions.ts';
+import { keyFlagsIn, pushKeyPositions } from '../key-positions.ts';
 import { IMPORT_KEY } from '../keys/import-key.ts';
 import { namesAbsent } from './absent-names.ts';
 import { hasJoinedLater } from './categories.ts';
@@ -139,7 +139,7 @@ function keyUses(spec: CommandDeclaration, args: Args): KeyUse[] {
   const uses: KeyUse[] = [];
   let ordinal = 0;
   pushKeyPositions(spec, args, (position) => {
-    const flags = spec.keyFlagsFrom?.(args, ordinal) ?? keyFlagsOf(spec, ordinal);
+    const flags = keyFlagsIn(spec, args, ordinal);
     ordinal++;
     if (flags.includes('not_key')) return;
     uses.push({

@@ -153,6 +153,7 @@ export function restoring(gauge: Gauge): number {
   const { definition, tally } = survey;
   gauge.visit((tally.strings + tally.numbers) * Steps.lookup);
   gauge.borrow(bytes + tally.textBytes);
+  gauge.surely(tally.textBytes);
   return bytes + ((definition && indexesOf(gauge)?.ofBytes(gauge, definition.type, 1, tally.textBytes)) ?? 0);
 }
 

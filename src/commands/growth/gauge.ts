@@ -71,6 +71,8 @@ export class Gauge {
    * built before it is stored, or the old form of a value that is copied.
    */
   workingBytes = 0;
+  /** Part of the last bound that the write makes every time, and not only when a block is full or a node splits. */
+  sureBytes = 0;
   /** Only tests change this. */
   stepsMax = RECORD_STEPS_MAX;
   #recordNumber = -1;
@@ -82,9 +84,9 @@ export class Gauge {
     return this.#scene.parts;
   }
 
-  /** Returns the most bytes by which the write can grow the machine, and sets `workingBytes`. 0 for other commands. */
+  /** Returns the most bytes by which the write can grow the machine, or 0. Sets `workingBytes` and `sureBytes`. */
   measure({ grows }: Declared, scene: Scene, args: Args): number {
-    this.workingBytes = 0;
+    this.workingBytes = this.sureBytes = 0;
     if (typeof grows !== 'function') return grows === 'carried' ? carriedBytes(args) : 0;
     const { recordNumber } = scene.keyspace;
     if (recordNumber !== this.#recordNumber) this.#steps = 0;
@@ -118,6 +120,7 @@ export class Gauge {
     inner.stepsMax = this.stepsMax - this.#steps;
     const bytes = inner.measure({ grows }, { keyspace, old, parts, scripting, settings, db, overMs: 0 }, args);
     this.workingBytes = Math.max(this.workingBytes, inner.workingBytes);
+    this.surely(inner.sureBytes);
     this.#steps += inner.#steps;
     return bytes;
   }
@@ -142,6 +145,12 @@ export class Gauge {
   /** Adds to `workingBytes`. */
   borrow(bytes: number): void {
     this.workingBytes = Math.min(this.workingBytes + Math.ceil(bytes), UNBOUNDED_BYTES);
+  }
+
+  /** Adds to `sureBytes`, and returns its argument. */
+  surely(bytes: number): number {
+    this.sureBytes = Math.min(this.sureBytes + Math.ceil(bytes), UNBOUNDED_BYTES);
+    return bytes;
   }
 
   /** Counts steps of the bound's own work. */

@@ -7,6 +7,7 @@
 // - A write is refused only as a retry, and only if it does not fit into the room that the leader saw.
 // - A write that is held or refused has changed nothing. So a transaction or script is judged only before its first
 //   write. All its writes are counted.
+// - Writes that may pass the ceiling, such as a script's later ones, share an *overdraft*, and cannot go on without end.
 // - Without a grant nothing is counted, and the part is empty.
 import { isCount, isRecord } from '../../base/checks.ts';
 import { KiB, MiB } from '../../base/limits.ts';
@@ -14,20 +15,25 @@ import type { Args } from '../../resp/args.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import { Gauge, type Growth, type Scene } from './gauge.ts';
 import { carriedBytes } from './sizes.ts';
+import { copyBytes } from './values.ts';
 
-/** Scopes of an account besides the number of a cache's database. */
-export const [CEILING, MAXMEMORY] = [-2, -1];
+/**
+ * Scopes of an account besides the number of a cache's database. The overdraft has two stages. Once its room is used,
+ * only scripts that may be draining a queue run; once its slack is used too, no script writes.
+ */
+export const [OVERDRAFT, CEILING, MAXMEMORY] = [-3, -2, -1];
 
 /** Growth from which a write may not use an account's slack. */
 export const LARGE_GROWTH_BYTES = MiB;
 /** Working memory of a write that the memory formula's reserve for load covers. */
 const WORKING_BYTES_FREE = 64 * MiB;
 /**
- * Part of a bound that `maxmemory` leaves out, except for strings and whole keys. Other types' bounds include a new
- * block or a split node, which few writes cause, and a full cache would hold its ordinary writes for them.
+ * Part of a bound that `madeBytes` leaves out, unless it is sure. Bounds include a new block or a split node, which few
+ * writes cause. A full cache would hold its ordinary writes for them, and a long transaction would be refused.
  */
 const RARE_GROWTH_BYTES = 8 * KiB;
-const EXACT_GROUPS: ReadonlySet<string> = new Set(['string', 'bitmap', 'generic']);
+/** Most scripts that are remembered for overdrawing, and the length to which their names are cut. */
+const [OVERDRAWERS_MAX, NAME_LENGTH_MAX] = [16, 64];
 /** Limit of a count, far above any room. Bounds may be so high that their sum would not be exact. */
 const SPENT_BYTES_MAX = 2 ** 50;
 
@@ -61,6 +67,12 @@ export interface Demand {
   madeBytes: number;
 }
 
+/** Demand of one write. */
+interface WriteDemand extends Demand {
+  /** Part of `neededBytes` that few such writes take. */
+  rareBytes: number;
+}
+
 interface Write {
   readonly grows: Growth | undefined;
   readonly group: string;
@@ -72,7 +84,7 @@ const covers = ({ scope }: Account, db: number): boolean => scope < 0 || scope =
 
 function lacks({ scope, slackBytes }: Account, leftBytes: number, { neededBytes, madeBytes }: Demand): boolean {
   if (scope === CEILING) return neededBytes > leftBytes + (neededBytes < LARGE_GROWTH_BYTES ? slackBytes : 0);
-  return madeBytes > 0 && leftBytes + (madeBytes < LARGE_GROWTH_BYTES ? slackBytes : 0) <= 0;
+  return madeBytes > 0 && scope !== OVERDRAFT && leftBytes + (madeBytes < LARGE_GROWTH_BYTES ? slackBytes : 0) <= 0;
 }
 
 /** Returns the share of an account that is spent. */
@@ -86,9 +98,18 @@ interface State {
   readonly isSettled: boolean;
   readonly wantedIndex: number;
   readonly wantedBytes: number;
+  readonly overdrawers: readonly string[];
 }
 
-const EMPTY: State = { grants: 0, accounts: [], answeredIndex: 0, isSettled: false, wantedIndex: 0, wantedBytes: 0 };
+const EMPTY: State = {
+  grants: 0,
+  accounts: [],
+  answeredIndex: 0,
+  isSettled: false,
+  wantedIndex: 0,
+  wantedBytes: 0,
+  overdrawers: [],
+};
 
 const isAccount = (value: unknown): value is Account =>
   isRecord(value) && ['scope', 'roomBytes', 'slackBytes', 'spentBytes'].every((name) => Number.isInteger(value[name]));
@@ -97,6 +118,8 @@ const isState = (value: unknown): value is State =>
   isRecord(value) &&
   ['grants', 'answeredIndex', 'wantedIndex', 'wantedBytes'].every((name) => isCount(value[name])) &&
   typeof value['isSettled'] === 'boolean' &&
+  Array.isArray(value['overdrawers']) &&
+  value['overdrawers'].every((name) => typeof name === 'string') &&
   Array.isArray(value['accounts']) &&
   value['accounts'].every(isAccount);
 
@@ -112,6 +135,8 @@ export class Room implements MachinePart, State {
   wantedIndex = 0;
   /** Largest `neededBytes` of the writes that wait for that grant. */
   wantedBytes = 0;
+  /** Names of the scripts whose large writes have used up the overdraft's room. */
+  overdrawers: readonly string[] = [];
 
   // The other fields are no state: they last for one record at most.
   /** True while a client's command runs outside a transaction, and so may be held. */
@@ -120,7 +145,7 @@ export class Room implements MachinePart, State {
   /** Set once the record is held or refused as a whole. */
   stop: Exclude<Verdict, 'run'> | undefined;
   /** Demand of the write that was measured last. */
-  readonly demand: Demand = { neededBytes: 0, madeBytes: 0 };
+  readonly #demand: WriteDemand = { neededBytes: 0, madeBytes: 0, rareBytes: 0 };
   #growthBytes = 0;
   #sentBytes = 0;
   readonly #gauge = new Gauge();
@@ -138,14 +163,21 @@ export class Room implements MachinePart, State {
     return this.accounts.some((account) => wearOf(account) > 1 / 2);
   }
 
+  accountOf(scope: number): Account | undefined {
+    const { accounts } = this;
+    for (let i = 0; i < accounts.length; i++) if (accounts[i]!.scope === scope) return accounts[i];
+    return undefined;
+  }
+
   /** Takes the leader's grant, unless another one has overtaken it. */
   grant({ basis, answeredIndex, accounts }: Grant): void {
     if (basis !== this.grants) return;
     this.grants++;
     this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => {
-      const former = this.accounts.find((account) => account.scope === scope);
-      return { scope, roomBytes, slackBytes, spentBytes: (former?.spentBytes ?? spentBytes) - spentBytes };
+      const formerBytes = this.accountOf(scope)?.spentBytes ?? spentBytes;
+      return { scope, roomBytes, slackBytes, spentBytes: formerBytes - spentBytes };
     });
+    if (!this.#isOverdrawn) this.overdrawers = [];
     this.isSettled = answeredIndex !== 0;
     this.answeredIndex = Math.max(this.answeredIndex, answeredIndex);
     if (!this.isGrantOwed) this.wantedBytes = 0;
@@ -157,22 +189,31 @@ export class Room implements MachinePart, State {
     this.stop = undefined;
   }
 
-  /** Sets `demand` for a write that is about to run. With `isCarried`, its arguments stand in the record. */
-  measure(spec: Write, scene: Scene, args: Args, isCarried: boolean): Demand {
-    const { demand } = this;
-    const growthBytes = (this.#growthBytes = this.#gauge.measure(spec, scene, args));
+  /** Measures a write that is about to run. With `isCarried`, its arguments stand in the record. Reuses its result. */
+  measure(spec: Write, scene: Scene, args: Args, isCarried: boolean): WriteDemand {
+    const demand = this.#demand;
+    const gauge = this.#gauge;
+    const growthBytes = (this.#growthBytes = gauge.measure(spec, scene, args));
     const hasCarried = isCarried && growthBytes > 0;
     const sentBytes = (this.#sentBytes = hasCarried ? args.ends[args.count - 1]! - args.starts[0]! : 0);
     // The bound rounds a value up by an eighth, but the gate admits a command whose length fits.
     demand.neededBytes = growthBytes - (sentBytes >>> 3);
     demand.madeBytes = hasCarried ? 0 : growthBytes;
+    demand.rareBytes = 0;
     if (typeof spec.grows !== 'function') return demand;
     // A value that comes in parts from another cluster has fitted there, and its parts cannot be sent another way.
-    if (spec.group !== 'holdfast') demand.neededBytes += Math.max(0, this.#gauge.workingBytes - WORKING_BYTES_FREE);
+    if (gauge.workingBytes > WORKING_BYTES_FREE && spec.group !== 'holdfast')
+      demand.neededBytes += gauge.workingBytes - WORKING_BYTES_FREE;
     const ownBytes = carriedBytes(args);
-    const rareBytes = EXACT_GROUPS.has(spec.group) ? 0 : RARE_GROWTH_BYTES;
-    demand.madeBytes = Math.max(0, growthBytes - ownBytes - rareBytes) + (isCarried ? 0 : ownBytes);
+    demand.rareBytes = Math.max(0, Math.min(growthBytes - ownBytes - gauge.sureBytes, RARE_GROWTH_BYTES));
+    demand.madeBytes = growthBytes - demand.rareBytes - (isCarried ? ownBytes : 0);
     return demand;
+  }
+
+  /** Returns the most memory that the value of the key at argument `i` takes. Goes through all its elements. */
+  valueBytes(scene: Scene, args: Args, i: number): number {
+    const grows = (gauge: Gauge): number => (gauge.find(i) === 0 ? 0 : copyBytes(gauge, gauge.find(i)));
+    return this.#gauge.measure({ grows }, scene, args) - carriedBytes(args);
   }
 
   /** Counts the write that was measured last. */
@@ -181,7 +222,7 @@ export class Room implements MachinePart, State {
     for (let i = 0; i < accounts.length; i++) {
       const account = accounts[i]!;
       if (!covers(account, db)) continue;
-      const bytes = account.scope === CEILING ? this.#growthBytes : this.demand.madeBytes + this.#sentBytes;
+      const bytes = account.scope < MAXMEMORY ? this.#growthBytes : this.#demand.madeBytes + this.#sentBytes;
       account.spentBytes = Math.min(account.spentBytes + bytes, SPENT_BYTES_MAX);
     }
   }
@@ -200,10 +241,33 @@ export class Room implements MachinePart, State {
     return verdict;
   }
 
+  /** Judges a write that may pass the ceiling. `mayDrain`: it may be part of working off a queue. */
+  judgeOverdraft(mayDrain: boolean): Verdict {
+    const account = this.accountOf(OVERDRAFT);
+    if (account === undefined) return 'run';
+    if (account.roomBytes + (mayDrain ? account.slackBytes : 0) <= 0) return 'above-ceiling';
+    return wearOf(account) < 1 ? 'run' : 'hold';
+  }
+
+  get #isOverdrawn(): boolean {
+    const account = this.accountOf(OVERDRAFT);
+    return account !== undefined && account.spentBytes >= account.roomBytes;
+  }
+
+  isOverdrawer(script: string): boolean {
+    return this.overdrawers.length > 0 && this.overdrawers.includes(script.slice(0, NAME_LENGTH_MAX));
+  }
+
+  /** Remembers a script if the large write that it has just made may have used up the overdraft's room. */
+  noteLargeWrite(script: string): void {
+    if (!this.#isOverdrawn || this.isOverdrawer(script)) return;
+    this.overdrawers = [script.slice(0, NAME_LENGTH_MAX), ...this.overdrawers].slice(0, OVERDRAWERS_MAX);
+  }
+
   /** Returns whether a large write, which cannot be held, would pass the ceiling. With `usesSlack` it gets that too. */
   isTooLarge(neededBytes: number, usesSlack: boolean): boolean {
     if (neededBytes < LARGE_GROWTH_BYTES) return false;
-    const account = this.accounts.find(({ scope }) => scope === CEILING);
+    const account = this.accountOf(CEILING);
     if (account === undefined) return false;
     return neededBytes > account.roomBytes - account.spentBytes + (usesSlack ? account.slackBytes : 0);
   }
@@ -223,9 +287,9 @@ export class Room implements MachinePart, State {
   // --- MachinePart
 
   get #state(): State {
-    const { grants, answeredIndex, isSettled, wantedIndex, wantedBytes } = this;
+    const { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers } = this;
     const accounts = this.accounts.map((account) => ({ ...account }));
-    return { grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes };
+    return { grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers };
   }
 
   get digestText(): string {
@@ -246,8 +310,8 @@ export class Room implements MachinePart, State {
     this.#take(EMPTY);
   }
 
-  #take({ grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes }: State): void {
-    Object.assign(this, { grants, answeredIndex, isSettled, wantedIndex, wantedBytes });
+  #take({ grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers }: State): void {
+    Object.assign(this, { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers });
     this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => ({
       scope,
       roomBytes,

@@ -140,7 +140,7 @@ export class Members {
   storedBytes(gauge: Gauge, memberBytes: number): number {
     if (this.count === 0) return 0;
     gauge.visit(this.count * Steps.element);
-    const bytes = ROOTED_BYTES + elementsBytes(this.count, this.textBytes, memberBytes);
+    const bytes = ROOTED_BYTES + gauge.surely(elementsBytes(this.count, this.textBytes, memberBytes));
     gauge.borrow(Math.min(bytes, PACKED_BYTES_MAX));
     return bytes;
   }

@@ -119,7 +119,7 @@ function copyGrowth(gauge: Gauge): number {
   const [options, key] = [parseCopy(gauge), gauge.find(1)];
   if (typeof options === 'string' || key === 0) return 0;
   if (!options.replaces && gauge.find(2, options.target) !== 0) return 0;
-  return copyBytes(gauge, key) + indexedBytes(gauge, 2, key, options.target);
+  return gauge.surely(copyBytes(gauge, key)) + indexedBytes(gauge, 2, key, options.target);
 }
 
 const renameGrowth = (gauge: Gauge): number => indexedBytes(gauge, 2, gauge.find(1));

@@ -7,6 +7,8 @@ import type { Registrations } from './registrations.ts';
 
 export class ScriptRun extends LuaState {
   readonly calls: ScriptCalls;
+  /** SHA-1 of the script, or name of the function. */
+  name = '';
   isReadOnly = false;
   hasRedis8Forms = false;
   /** Refuse commands that need memory until the first write. */

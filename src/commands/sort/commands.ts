@@ -330,7 +330,7 @@ function storeGrowth(gauge: Gauge): number {
   else for (let i = 0; i < elements.count; i++) add(elements.at(i));
   const [count, textBytes] = [(to - from) * Math.max(1, gets.count), Math.min(allBytes, (to - from) * longestRowBytes)];
   gauge.borrow(TEXTS_FACTOR * (copiedBytes + textBytes) + (walked + count) * SORTED_ELEMENT_BYTES);
-  return listBytes(count, textBytes, settings['list-max-listpack-size']);
+  return gauge.surely(listBytes(count, textBytes, settings['list-max-listpack-size']));
 }
 
 const command = family({

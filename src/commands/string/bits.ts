@@ -237,7 +237,7 @@ function bitopGrowth(gauge: Gauge): number {
   let length = 0;
   for (let i = 3; i < gauge.args.count; i++) length = Math.max(length, lengthAt(gauge, i));
   gauge.borrow(gauge.args.is(1, 'ONE') ? 2 * length : length);
-  return allocated(length);
+  return gauge.surely(allocated(length));
 }
 
 function handleBitop(context: CommandContext): void {

@@ -19,7 +19,7 @@ export function lengthAt(gauge: Gauge, i: number): number {
 export function lengthening(gauge: Gauge, length: number): number {
   const before = lengthAt(gauge, 1);
   if (!(length > before && length <= gauge.settings['proto-max-bulk-len'])) return 0;
-  return length - before + moving(gauge, before, length);
+  return gauge.surely(length - before) + moving(gauge, before, length);
 }
 
 /** Bounds a write that adds argument 2 to the string at argument 1. */

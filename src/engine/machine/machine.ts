@@ -32,7 +32,6 @@ import { Errors, tooManyWaitError } from '../../commands/errors.ts';
 import { Room } from '../../commands/growth/room.ts';
 import { Publishing } from '../../commands/holdfast/publishing.ts';
 import type { MachinePart, SavedParts } from '../../commands/machine-part.ts';
-import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
 import { dropIdleParts, dropTransfer } from '../../commands/parts/hidden.ts';
 import { CLUSTER_PAUSE, ClusterPause } from '../../commands/pause/cluster-pause.ts';
 import { KeptPops } from '../../commands/pops/kept-pops.ts';
@@ -58,7 +57,7 @@ import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './pa
 import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { type Origin, RecordKind, RecordView } from './record-codec.ts';
-import { admitsRecord, applyGrant } from './room-records.ts';
+import { admitsRecord, applyGrant, verdictOn } from './room-records.ts';
 import { Transactions } from './transactions.ts';
 import { Waiters, waitingLimits } from './waiters.ts';
 import { Watches } from './watches.ts';
@@ -693,8 +692,8 @@ export class Machine implements MachineHost {
   #takesRoom(context: CommandContext, spec: CommandSpec): boolean {
     const { room } = this;
     const demand = room.measure(spec, context, this.#args, true);
-    const isJudged = room.mayHold && demand.neededBytes > 0 && isRefusedForMemory(spec, false);
-    if (isJudged && !admitsRecord(context, this.#record, room, demand, this.#sink)) return false;
+    const verdict = room.mayHold ? verdictOn(spec, demand, room, context.db.number) : 'run';
+    if (!admitsRecord(context, this.#record, room, verdict, demand, this.#sink)) return false;
     room.spend(context.db.number);
     return true;
   }

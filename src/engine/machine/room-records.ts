@@ -4,7 +4,16 @@
 // Each of the last four is signed: u16 1 if it is negative | u53 its absolute value.
 import type { CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
-import type { Account, Demand, Grant, Room } from '../../commands/growth/room.ts';
+import {
+  type Account,
+  type Demand,
+  type Grant,
+  LARGE_GROWTH_BYTES,
+  type Room,
+  type Verdict,
+} from '../../commands/growth/room.ts';
+import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
+import type { CommandSpec } from '../../commands/spec.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { refuseWhole } from './read-only.ts';
 import { PayloadReader, type RecordBuilder, type RecordView } from './record-codec.ts';
@@ -32,6 +41,13 @@ export function applyGrant(context: CommandContext, record: RecordView, room: Ro
   context.reply.ok();
 }
 
+/** Judges a client's command. One that Redis allows above `maxmemory`, as XREADGROUP, gets the overdraft. */
+export function verdictOn(spec: CommandSpec, demand: Demand, room: Room, db: number): Verdict {
+  if (demand.neededBytes === 0) return 'run';
+  if (isRefusedForMemory(spec, false)) return room.judge(demand, db);
+  return demand.neededBytes < LARGE_GROWTH_BYTES || spec.onlyMoves === true ? 'run' : room.judgeOverdraft(false);
+}
+
 /**
  * Returns whether a client's record may run. Otherwise it is held, or has got its error. The text of that error may
  * differ between nodes, since HOLDFAST ONCE does not remember it.
@@ -40,10 +56,10 @@ export function admitsRecord(
   context: CommandContext,
   record: RecordView,
   room: Room,
+  verdict: Verdict,
   demand: Demand,
   sink: ApplySink,
 ): boolean {
-  const verdict = room.judge(demand, context.db.number);
   if (verdict === 'run') return true;
   room.stopRecord(verdict, context.entryIndex, demand.neededBytes);
   if (verdict !== 'hold')

@@ -3,12 +3,13 @@
 // What must hold: a record that lacks room is stopped before anything of it has happened, also before its watched keys
 // are judged, or a step's guard has counted it.
 import { assert } from '../../base/assert.ts';
+import { keyId } from '../../base/key-id.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
 import { scopeOf } from '../../commands/acl/denials.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Demand, Room } from '../../commands/growth/room.ts';
-import { keyFlagsOf, pushKeyPositions } from '../../commands/key-positions.ts';
+import { keyFlagsIn, pushKeyPositions } from '../../commands/key-positions.ts';
 import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { CommandTable } from '../../commands/table.ts';
@@ -32,17 +33,21 @@ interface Host {
   readonly watches: Watches;
 }
 
+/** Kind of record that is measured. Only 'freeing-step' credits what the writes free, which takes longer. */
+type Mode = 'exec' | 'step' | 'freeing-step';
+
 /** Runs the command in the machine's arguments. Reads and session commands run only if `sink` is given. */
 type RunCommand = (context: CommandContext, sink: ApplySink | undefined) => void;
 
-/** Returns the name of the first key that a command changes, or ''. */
-function targetOf(spec: CommandSpec, args: Args): string {
-  let target: string | undefined;
+/** Returns the positions of the keys that a command changes; with `flag`, only of those that have it. */
+function targetsOf(spec: CommandSpec, args: Args, flag?: string): number[] {
+  const positions: number[] = [];
   let ordinal = 0;
   pushKeyPositions(spec, args, (position) => {
-    if (target === undefined && !keyFlagsOf(spec, ordinal++).includes('RO')) target = args.latin1(position);
+    const flags = keyFlagsIn(spec, args, ordinal++);
+    if (!flags.includes('RO') && (flag === undefined || flags.includes(flag))) positions.push(position);
   });
-  return target ?? '';
+  return positions;
 }
 
 export class Transactions {
@@ -52,6 +57,9 @@ export class Transactions {
   /** Demand of the record that was measured last, and whether it has scripts that may write. */
   readonly #demand: Demand = { neededBytes: 0, madeBytes: 0 };
   #hasScripts = false;
+  /** While a record is measured: the largest write to each key, and the keys whose values it has freed. */
+  readonly #made = new Map<string, number>();
+  readonly #freed = new Set<string>();
 
   constructor(machine: Host, args: Args, run: RunCommand) {
     this.#machine = machine;
@@ -104,36 +112,39 @@ export class Transactions {
 
   #admitsExec(context: CommandContext, record: RecordView, sink: ApplySink): boolean {
     const { room } = this.#machine;
-    const demand = this.#measure(context, record, false);
-    if (demand.neededBytes > 0 && !admitsRecord(context, record, room, demand, sink)) return false;
+    const demand = this.#measure(context, record, 'exec');
+    let verdict = demand.neededBytes > 0 ? room.judge(demand, context.db.number) : 'run';
     // A script's demand shows only when the transaction can no longer be held, so the room must be well known by then.
-    if (!this.#hasScripts || record.isRetry || record.isShortOfMemory || !room.isWorn) return true;
-    room.stopRecord('hold', context.entryIndex, 0);
-    return false;
-  }
-
-  /** A standby must get as far above its ceiling as its primary has, so a step may use the slack. */
-  #admitsStep(context: CommandContext, record: RecordView): boolean {
-    const { room } = this.#machine;
-    context.isImported = true;
-    const { neededBytes } = this.#measure(context, record, true);
-    context.isImported = false;
-    if (!room.isTooLarge(neededBytes, true)) return true;
-    room.want(context.entryIndex, 0);
-    return false;
+    if (verdict === 'run' && this.#hasScripts) {
+      const isVague = room.isWorn && !record.isRetry && !record.isShortOfMemory;
+      if (isVague || room.judgeOverdraft(true) === 'hold') verdict = 'hold';
+    }
+    return admitsRecord(context, record, room, verdict, demand, sink);
   }
 
   /**
-   * Estimates a record's demand from the state before it. Of several large writes to one key only the largest counts,
-   * since each is measured as if the others had not made the key. A step is measured only up to a write that may free
-   * memory: its primary may have needed that for the rest, and a step cannot be split.
+   * A standby must get as far above its ceiling as its primary has, so a step may use the slack. It may also use what it
+   * frees: its primary may have needed that for the rest, and a step cannot be split.
    */
-  #measure(context: CommandContext, record: RecordView, isStep: boolean): Demand {
+  #admitsStep(context: CommandContext, record: RecordView): boolean {
+    const { room } = this.#machine;
+    const fits = (mode: Mode): boolean => !room.isTooLarge(this.#measure(context, record, mode).neededBytes, true);
+    context.isImported = true;
+    const isAdmitted = fits('step') || fits('freeing-step');
+    context.isImported = false;
+    if (!isAdmitted) room.want(context.entryIndex, 0);
+    return isAdmitted;
+  }
+
+  /**
+   * Estimates the peak of a record's demand from the state before it. Of several large writes to one key only the
+   * largest counts, since each is measured as if the others had not made the key.
+   */
+  #measure(context: CommandContext, record: RecordView, mode: Mode): Demand {
     const { room, table } = this.#machine;
     const args = this.#args;
-    const total = this.#demand;
-    let largest: Map<string, number> | undefined;
-    total.neededBytes = total.madeBytes = 0;
+    const peak = this.#demand;
+    let totalBytes = (peak.neededBytes = peak.madeBytes = 0);
     this.#hasScripts = false;
     context.db = context.keyspace.database(record.db);
     for (let at = commandsAt(record.kind, record.bytes, record.payload, record.end); at < record.end;) {
@@ -141,21 +152,53 @@ export class Transactions {
       const spec = table.lookup(args);
       if (spec?.class !== 'write' || table.argumentsError(spec, args) !== undefined) continue;
       this.#hasScripts ||= spec.group === 'scripting';
-      if (!isRefusedForMemory(spec, false)) {
-        if (isStep && spec.group !== 'holdfast') break;
-        continue;
+      if (isRefusedForMemory(spec, false)) {
+        const { neededBytes, madeBytes, rareBytes } = room.measure(spec, context, args, true);
+        // The standby's link has judged what a step carries, by its length.
+        const bytes = mode === 'exec' ? neededBytes - rareBytes : madeBytes + args.end(args.count - 1) - args.start(0);
+        const copiedBytes = spec.name === 'copy' ? (this.#made.get(this.#nameAt(context, 1)) ?? 0) : 0;
+        const isLarge = madeBytes + copiedBytes >= REPEATED_GROWTH_BYTES;
+        totalBytes += isLarge ? this.#addedBytes(context, spec, bytes + copiedBytes) : bytes;
+        peak.neededBytes = Math.max(peak.neededBytes, totalBytes);
+        peak.madeBytes = Math.max(peak.madeBytes, madeBytes);
       }
-      const { neededBytes, madeBytes } = room.measure(spec, context, args, true);
-      total.madeBytes = Math.max(total.madeBytes, madeBytes);
-      total.neededBytes += neededBytes;
-      if (madeBytes < REPEATED_GROWTH_BYTES) continue;
-      const target = `${context.db.number} ${targetOf(spec, args)}`;
-      const beforeBytes = (largest ??= new Map<string, number>()).get(target) ?? 0;
-      total.neededBytes -= Math.min(beforeBytes, neededBytes);
-      largest.set(target, Math.max(beforeBytes, neededBytes));
+      if (mode !== 'freeing-step') continue;
+      if (spec.reach === 'flush') break;
+      totalBytes -= this.#freedBytes(context, spec);
     }
+    if (this.#made.size > 0) this.#made.clear();
+    if (this.#freed.size > 0) this.#freed.clear();
     context.db = context.keyspace.database(record.db);
-    return total;
+    return peak;
+  }
+
+  #nameAt({ db }: CommandContext, position: number): string {
+    return keyId(db.number, this.#args.latin1(position));
+  }
+
+  /** Returns by how much a large write exceeds the earlier ones to its key. */
+  #addedBytes(context: CommandContext, spec: CommandSpec, bytes: number): number {
+    const [position] = targetsOf(spec, this.#args);
+    if (position === undefined) return bytes;
+    const name = this.#nameAt(context, position);
+    const beforeBytes = this.#made.get(name) ?? 0;
+    this.#made.set(name, Math.max(beforeBytes, bytes));
+    return Math.max(0, bytes - beforeBytes);
+  }
+
+  /** Returns the most that a write frees: the whole values that it overwrites or deletes from. Each counts once. */
+  #freedBytes(context: CommandContext, spec: CommandSpec): number {
+    const deletes = spec.grows === 'never';
+    let bytes = 0;
+    for (const position of targetsOf(spec, this.#args, deletes ? undefined : 'OW')) {
+      const name = this.#nameAt(context, position);
+      if (!this.#freed.has(name)) bytes += this.#machine.room.valueBytes(context, this.#args, position);
+      this.#freed.add(name);
+      if (!deletes) continue;
+      bytes += this.#made.get(name) ?? 0;
+      this.#made.delete(name);
+    }
+    return bytes;
   }
 
   /** Parses the command at `at` into the arguments, and follows a SELECT. Returns the command's end. */

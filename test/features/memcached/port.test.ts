@@ -346,9 +346,6 @@ describe('memcached-maxmemory', () => {
     // The last batch may wait a millisecond for more writes.
     one.pass(1);
     one.redis.socket.take();
-    // The last batch waits a moment for more writes.
-    one.pass(1);
-    one.redis.socket.take();
     one.cache.ask('flush_all 100000', 'ms hot 1', 'x');
     for (let i = 0; i < 400; i++) {
       if (i % 10 === 0) one.pass(1000);

@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { errorWith } from '../../lib/error-with.ts';
-import { ManualNode } from '../../server/manual-node.ts';
+import { ManualNode, resp } from '../../server/manual-node.ts';
 import { reloaded } from '../slots/manual-shards.ts';
 import { pair } from '../standby/regions.ts';
 import { after, Asker, slicingLeader, vectorOf } from './asker.ts';
@@ -195,6 +195,24 @@ describe('memory', () => {
     asker.ask('CONFIG SET memory-limit 2gb');
     asker.node.clock.pass(11_000);
     expect(asker.keys('i', '@t1:{7}')).toEqual(['d:0', 'd:7']);
+  });
+
+  test('a pipeline of new indexes stops near maxmemory, and the rest are filled once it is raised', () => {
+    const asker = new Asker(ManualNode.leader('--maxmemory', '4mb'));
+    fill(asker, 3000, 'i');
+    const names = Array.from({ length: 8 }, (_, i) => `i${i}`);
+    const fields = Array.from({ length: 10 }, (_, i) => `t AS t${i} TAG`).join(' ');
+    const client = asker.node.connect();
+    client.sendBytes(...names.map((name) => resp(`FT.CREATE ${name} SCHEMA ${fields}`.split(' '))));
+    asker.node.clock.pass(5);
+    asker.node.commitAll();
+    expect(client.take()).toBe('+OK\r\n'.repeat(names.length));
+    const working = (): number => names.filter((name) => Array.isArray(asker.keys(name, '@t0:{7}'))).length;
+    expect([working() > 0, working() < names.length]).toEqual([true, true]);
+    expect(infoOf(asker, 'used_memory')).toBeLessThan(9 * MiB);
+    asker.ask('CONFIG SET maxmemory 0');
+    asker.node.clock.pass(11_000);
+    expect(working()).toBe(names.length);
   });
 
   describe('among several indexes', () => {

@@ -12,10 +12,11 @@ import { HALVINGS_MAX, newShape, nextSubFilter, Option, type Shape, sizeOf, sumO
 export const SUB_FILTER_BYTES = 96;
 
 /** Bounds a new filter. One that is too large is not made. */
-function creating({ settings }: Gauge, shape: Shape | undefined): number {
+function creating(gauge: Gauge, shape: Shape | undefined): number {
   if (shape === undefined) return 0;
   const [count, bytes] = [shape.subFilters.length, sumOf(shape.subFilters, 'bytes')];
-  return sizeOf(count, bytes) > settings['proto-max-bulk-len'] ? 0 : count * SUB_FILTER_BYTES + allocated(bytes, count);
+  if (sizeOf(count, bytes) > gauge.settings['proto-max-bulk-len']) return 0;
+  return gauge.surely(count * SUB_FILTER_BYTES + allocated(bytes, count));
 }
 
 /** Bounds the sub-filters that a filter of `length`, whose last ones are those of the shape, gets for new items. */

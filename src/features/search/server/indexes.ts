@@ -6,6 +6,7 @@ import { errorText } from '../../../base/errors.ts';
 import { MiB } from '../../../base/limits.ts';
 import { SPARE_BYTES_MIN } from '../../../base/memory-needs.ts';
 import type { ServerHost } from '../../../server/host.ts';
+import { excessBytesOf } from '../../../server/memory-ceiling.ts';
 import type { ApplyObserver } from '../../../server/service.ts';
 import { GuardedChanges } from '../../../store/keyspace/guarded-changes.ts';
 import type { KeyChanges } from '../../../store/keyspace/keyspace-context.ts';
@@ -218,7 +219,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
     const hasGrown = usedBytes > beforeBytes;
     // Memory that is being freed may be all that is missing.
     if (!hasGrown || this.#freeing.length > 0) return;
-    if (!this.#isMachineShort(usedBytes) && ceiling.ownRoomBytes >= 0) return;
+    if (!this.#isMachineShort(usedBytes) && ceiling.ownRoomBytes >= 0 && !this.#doesFillPassMaxmemory) return;
     // An index that answers searches stays as long as any other can go, and the largest makes the most room.
     const largest = this.all
       .filter(({ index }) => index !== undefined)
@@ -226,6 +227,23 @@ export class Indexes implements ApplyObserver, KeyChanges {
     this.#fail(largest, NO_MEMORY, largest.index!.usedBytes);
     this.#arrange();
     this.#wake();
+  }
+
+  /** Memory that `maxmemory` leaves free, negative above it; Infinity without one, or if its policy evicts. */
+  get #maxmemoryRoomBytes(): number {
+    const { engine, options } = this.#server;
+    const { maxmemory, maxmemoryPolicy } = options.config;
+    if (maxmemory === 0 || maxmemoryPolicy !== 'noeviction') return Infinity;
+    const { pendingFreeBytes, usedBytes } = engine.machine.keyspace;
+    return maxmemory - (usedBytes - pendingFreeBytes + engine.derivedBytes - engine.vacantBytes);
+  }
+
+  /** True if the indexes that are being filled pass `maxmemory` by more than a little. A rebuild gets what it had. */
+  get #doesFillPassMaxmemory(): boolean {
+    if (this.#fill === undefined || this.isRebuilding) return false;
+    const excessBytes = excessBytesOf(this.#server.options.config.maxmemory);
+    if (-this.#maxmemoryRoomBytes <= excessBytes) return false;
+    return this.#fill.held.reduce((bytes, { index }) => bytes + (index?.usedBytes ?? 0), 0) > excessBytes;
   }
 
   #isMachineShort(usedBytes: number): boolean {
@@ -266,7 +284,7 @@ export class Indexes implements ApplyObserver, KeyChanges {
         this.#wake();
       }
       if (failure === undefined || nowMs < failure.retryMs || this.#freeing.length > 0) continue;
-      const hasRoom = this.#roomBytes() > failure.neededBytes * RETRY_ROOM_FACTOR;
+      const hasRoom = Math.min(this.#roomBytes(), this.#maxmemoryRoomBytes) > failure.neededBytes * RETRY_ROOM_FACTOR;
       held.failure = hasRoom ? undefined : { ...failure, retryMs: nowMs + RETRY_MS };
       if (hasRoom) this.#arrange();
     }
