@@ -113,6 +113,7 @@ test('the options of kept seeds are options of the simulation', () => {
     'oddMember',
     'order',
     'orders',
+    'pops',
     'redisFiles',
     'secondDay',
     'shards',
