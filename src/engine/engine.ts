@@ -302,7 +302,7 @@ export class Engine implements ApplyHost {
     if (cell.commit > this.machine.appliedIndex) link.poll();
   }
 
-  /** Tells consensus that this thread turns to another connection or command: it is busy, and not sick. */
+  /** Tells consensus that this thread reads input, runs a command or sends replies: it is busy, and not sick. */
   serves(): void {
     this.#options.marker?.serves();
   }

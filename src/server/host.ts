@@ -329,6 +329,7 @@ export interface ServerHost extends ServerApi {
     readonly size: number;
     has(session: number): boolean;
     stalls(session: SessionView, spec: CommandSpec, args: Args): boolean;
+    awaitsLog(session: SessionView, spec: CommandSpec): boolean;
   };
   readonly pops: {
     kept: NonNullable<ApplyListener['kept']>;
@@ -447,7 +448,11 @@ export interface ServerHost extends ServerApi {
     watch(keyspace: Keyspace): void;
     readonly failed: (thrown: unknown) => void;
   };
-  readonly inputScheduler: { open(): void; isOver(nowMs: number): boolean; leave(session: SessionView): void };
+  readonly inputScheduler: {
+    open(): void;
+    isOver(nowMs: number): boolean;
+    leave(session: SessionView, isShort: boolean): void;
+  };
   /** Returns the protocol of a client that does not speak RESP. */
   protocolOf(socket: ClientSocket): OtherProtocol | undefined;
   newDecoder(): RequestDecoder;

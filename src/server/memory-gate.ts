@@ -1,5 +1,4 @@
-// Decides whether a write that may need memory runs, waits or is refused. Owns the waiting writes; Eviction judges the
-// memory.
+// Decides whether a write that may need memory runs, waits or is refused. Eviction judges the memory.
 //
 // What must hold: waiting writes are tried again as soon as there is room, in order of arrival.
 import { Errors } from '../commands/errors.ts';
@@ -12,11 +11,6 @@ import type { Transaction } from './sessions/transaction.ts';
 export interface WritingSession {
   readonly transaction: Transaction;
   readonly db: number;
-}
-
-interface Waiter<W> {
-  readonly writer: W;
-  readonly bytes: number;
 }
 
 export const sizeOf = (args: Args): number => args.ends[args.count - 1]! - args.starts[0]!;
@@ -46,13 +40,22 @@ export class MemoryGate<W extends WritingSession> {
   readonly #ceiling: Eviction;
   readonly #ceilingError: () => string;
   readonly #resume: (writer: W) => void;
-  #waiting: Waiter<W>[] = [];
+  readonly #queue: ReadonlySet<W>;
+  /** Size of the write with which each writer has last had to wait. */
+  readonly #bytes = new WeakMap<W, number>();
 
-  constructor({ eviction, caches, ceiling }: MemoryJudges, ceilingError: () => string, resume: (writer: W) => void) {
+  /** `queue` has the writers at the gate `memory`. */
+  constructor(
+    { eviction, caches, ceiling }: MemoryJudges,
+    ceilingError: () => string,
+    queue: ReadonlySet<W>,
+    resume: (writer: W) => void,
+  ) {
     this.#eviction = eviction;
     this.#caches = caches;
     this.#ceiling = ceiling;
     this.#ceilingError = ceilingError;
+    this.#queue = queue;
     this.#resume = resume;
   }
 
@@ -83,7 +86,7 @@ export class MemoryGate<W extends WritingSession> {
         ? sizeOf(args)
         : growingBytes(writer.transaction, spec, args);
     if (bytes === 0 || !this.#mustWait(writer, bytes)) return false;
-    this.#waiting.push({ writer, bytes });
+    this.#bytes.set(writer, bytes);
     return true;
   }
 
@@ -94,11 +97,7 @@ export class MemoryGate<W extends WritingSession> {
   }
 
   open(): void {
-    if (this.#waiting.length === 0) return;
-    this.#waiting = this.#waiting.filter(({ writer, bytes }) => {
-      if (this.#mustWait(writer, bytes)) return true;
-      this.#resume(writer);
-      return false;
-    });
+    if (this.#queue.size === 0) return;
+    for (const writer of this.#queue) if (!this.#mustWait(writer, this.#bytes.get(writer)!)) this.#resume(writer);
   }
 }

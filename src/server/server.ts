@@ -285,6 +285,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.memory = new MemoryGate(
       { eviction, caches, ceiling },
       () => this.ceiling.error,
+      this.gates.heldBy('memory') as ReadonlySet<Session>,
       (session) => this.resumeSoon(session),
     );
     this.#maintenance = new Maintenance(
@@ -359,6 +360,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     const session = this.#bySocket.get(socket);
     if (session) this.pops.deliveries.gotInput(session);
     this.requested();
+    this.engine.serves();
     this.engine.pollCommitted();
     this.stats.inputBytes += chunk.length;
     this.stats.reads++;
@@ -368,7 +370,6 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
 
   /** Runs `run`. If it throws, closes only this client's connection. */
   guard(session: SessionView, run: () => void): void {
-    this.engine.serves();
     try {
       run();
     } catch (thrown) {
@@ -421,6 +422,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     session.releaseWatches();
     this.accounts.loggedOut(session);
     this.#admission.left(session);
+    this.protocolOf(socket)?.disconnected();
     this.clientMemory.left(session);
     // Others may have waited for its turn at a watched key.
     if (this.#resuming.length > 0) this.flush();
@@ -768,7 +770,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     if (values.timeout > 0) {
       for (const session of this.sessions.values()) {
         const isQuiet = now - session.lastActiveMs > values.timeout * 1000 && session.order.pendingWrites === 0;
-        const waits = this.blocked.has(session.id) || this.pause.has(session.id) || session.heldBy === 'log';
+        const waits = this.blocked.has(session.id) || this.pause.has(session.id);
         if (!isQuiet || waits || this.#listens(session)) continue;
         // A client whose socket this node does not read only seems to be silent.
         if (session.input.waitsForNode && !session.isDeferred) session.lastActiveMs = now;

@@ -58,6 +58,8 @@ export interface OtherProtocol {
   has(socket: ClientSocket): boolean;
   /** Returns the translator of the client's requests into commands, and of their replies. */
   connect(session: SessionView): CommandSource & ReplySocket;
+  /** Called when the socket of a client that `connect` was called for is gone. */
+  disconnected(): void;
 }
 
 export type InfoField = readonly [name: string, value: string | number];

@@ -14,7 +14,7 @@ export interface ApplyMarker {
   shown(index: number, record: number): void;
   /** Notes that the engine's event loop turns. Called at a fixed interval. */
   beat(): void;
-  /** Notes that the engine turns to another connection or command, so that a long turn is not taken for one long read. */
+  /** Notes that the engine gets on with a client's work, so that a long turn is not taken for one long read. */
   serves(): void;
 }
 

@@ -32,12 +32,12 @@ type Host = Pick<
   | 'engine'
   | 'fail'
   | 'flush'
+  | 'gates'
   | 'group'
   | 'guard'
   | 'log'
   | 'monotonicMs'
   | 'options'
-  | 'resumeSoon'
   | 'sessions'
   | 'table'
 >;
@@ -65,10 +65,6 @@ export class ClientPause implements PauseApi, Service {
   readonly held: HeldWrites;
   /** Pause of this node alone, with its deadline on the monotonic clock. */
   #own: Pause | undefined;
-  /** Clients whose next command waits for the end of a pause, the earliest first. Some may be gone. */
-  readonly #waiting = new Set<number>();
-  /** Clients whose next command waits only until held records, or their own order to pause, are in the log. */
-  readonly #delayed = new Set<number>();
   /** Client of each order that is on its way through the log. */
   readonly #ordering: number[] = [];
   /** Early pause of each connection's last transaction with a pause. */
@@ -131,7 +127,7 @@ export class ClientPause implements PauseApi, Service {
   end(session: SessionView, reply: Reply): void {
     const { engine } = this.#server;
     this.#own = undefined;
-    this.#resume(this.#waiting);
+    this.#server.gates.wake('pause');
     if (engine.machine.pause.present === undefined && !this.#isScopeCluster) return reply.ok();
     if (engine.loading) return reply.error(`${Errors.loading}. Only the pause of this node has ended`);
     if (this.#versionRefusal !== undefined) return reply.ok();
@@ -158,7 +154,7 @@ export class ClientPause implements PauseApi, Service {
     const write = (to: Reply, error: string | undefined): void => replyOutcome(to, error && group.explain(error));
     const ended = (): void => {
       this.#ordering.splice(this.#ordering.indexOf(session.id), 1);
-      this.#resume(this.#delayed);
+      this.#server.gates.wake('held-writes');
     };
     const start = (done: (error: string | undefined) => void): void =>
       logPause(engine, order, (error) => {
@@ -193,13 +189,43 @@ export class ClientPause implements PauseApi, Service {
     return present !== undefined && (leader !== 0 || logClock.nowMs() < present.untilMs) ? present : undefined;
   }
 
+  /** Returns whether the command must wait for the end of a pause. */
   stalls(session: SessionView, spec: CommandSpec, args: Args): boolean {
-    if (spec.name !== 'exec' || !session.transaction.hasPause) return this.#awaitsEnd(session, spec, args);
+    const isQuiet = this.#own === undefined && this.#server.engine.machine.pause.present === undefined;
+    return !isQuiet && this.#isPaused(session, spec, args);
+  }
+
+  #isPaused(session: SessionView, spec: CommandSpec, args: Args): boolean {
     // An EXEC whose own pause has begun must not wait for its end.
-    const begun = this.#early.get(session);
-    if (begun?.endBytes === session.commandEndBytes) return begun.outcome === undefined;
+    if (this.#begunBy(session, spec) !== undefined) return false;
+    const shared = this.#sharedInForce;
+    if (![this.#ownInForce, shared].some((pause) => pause && this.#concerns(pause, session, spec, args))) return false;
+    this.#judgeBy(shared);
+    session.outdateTickets();
+    return true;
+  }
+
+  #judgeBy(shared: Pause | undefined): void {
+    if (shared !== this.#judgedBy) this.#server.gates.wake('pause');
+    this.#judgedBy = shared;
+  }
+
+  #begunBy(session: SessionView, spec: CommandSpec): EarlyPause | undefined {
+    const early = spec.name === 'exec' && session.transaction.hasPause ? this.#early.get(session) : undefined;
+    return early?.endBytes === session.commandEndBytes ? early : undefined;
+  }
+
+  /** Returns whether the command must wait until held records, or an order of its connection to pause, are logged. */
+  awaitsLog(session: SessionView, spec: CommandSpec): boolean {
+    if (spec.name === 'exec' && session.transaction.hasPause) return this.#awaitsEarlyPause(session, spec);
+    return (!this.held.isIdle || this.#ordering.length > 0) && this.#isDelayed(session, spec);
+  }
+
+  #awaitsEarlyPause(session: SessionView, spec: CommandSpec): boolean {
+    const begun = this.#begunBy(session, spec);
+    if (begun !== undefined) return begun.outcome === undefined;
     // The connection's earlier writes must not get behind its pause.
-    if (this.#awaitsEnd(session, spec, args) || !session.order.idle) return true;
+    if (this.#isDelayed(session, spec) || !session.order.idle) return true;
     this.#early.delete(session);
     const request = pauseBeforeExec(this.#server, session);
     if (typeof request === 'string') session.transaction.abort(request);
@@ -214,24 +240,11 @@ export class ClientPause implements PauseApi, Service {
     return early.outcome === undefined;
   }
 
-  /** Returns whether the command must wait for the end of a pause, or for an order or held records to be logged. */
-  #awaitsEnd(session: SessionView, spec: CommandSpec, args: Args): boolean {
+  #isDelayed(session: SessionView, spec: CommandSpec): boolean {
     const { held } = this;
-    const isQuiet = this.#own === undefined && this.#server.engine.machine.pause.present === undefined;
-    if (isQuiet && held.isIdle && this.#ordering.length === 0) return false;
     const { id } = session;
-    const shared = this.#sharedInForce;
-    const isPaused = [this.#ownInForce, shared].some((pause) => pause && this.#concerns(pause, session, spec, args));
     const isLogged = spec.class === 'write' || spec.name === 'exec';
-    if (isPaused) {
-      if (shared !== this.#judgedBy) this.#resume(this.#waiting);
-      this.#judgedBy = shared;
-      this.#waiting.add(id);
-    } else {
-      this.#waiting.delete(id);
-      if (!this.#ordering.includes(id) && !held.has(id) && (held.isComplete || !isLogged)) return false;
-      this.#delayed.add(id);
-    }
+    if (!this.#ordering.includes(id) && !held.has(id) && (held.isComplete || !isLogged)) return false;
     session.outdateTickets();
     return true;
   }
@@ -247,40 +260,37 @@ export class ClientPause implements PauseApi, Service {
   }
 
   /** Returns whether the client waits for the end of a pause. */
-  has(session: number): boolean {
-    return this.#waiting.has(session) || (this.held.has(session) && this.#sharedInForce !== undefined);
+  has(id: number): boolean {
+    const isAtGate = this.#pausedCount > 0 && this.#server.sessions.get(id)?.heldBy === 'pause';
+    return isAtGate || (this.held.has(id) && this.#sharedInForce !== undefined);
   }
 
   get size(): number {
     const { sessions } = this.#server;
-    const ids = new Set([...this.#waiting, ...this.held.sessions]);
-    return [...ids].filter((id) => sessions.has(id) && this.has(id)).length;
+    const isOnlyHeld = (id: number): boolean =>
+      sessions.has(id) && sessions.get(id)!.heldBy !== 'pause' && this.has(id);
+    return this.#pausedCount + [...this.held.sessions].filter(isOnlyHeld).length;
   }
 
-  /** Has the stalled commands judged again. */
-  #resume(ids: Set<number>): void {
-    for (const id of ids) {
-      const session = this.#server.sessions.get(id);
-      if (session !== undefined) this.#server.resumeSoon(session);
-    }
-    ids.clear();
+  /** Number of clients at the gate `pause`; 0 once the pause has ended, since they are about to go on. */
+  get #pausedCount(): number {
+    return (this.#ownInForce ?? this.#sharedInForce) === undefined ? 0 : this.#server.gates.heldBy('pause').size;
   }
 
   // --- Service
 
   applied(): void {
     if (!this.held.isIdle) this.held.proceed(this.#ownInForce !== undefined);
-    if (this.#delayed.size > 0 && this.held.isComplete) this.#resume(this.#delayed);
-    if (this.#waiting.size > 0 && this.#sharedInForce !== this.#judgedBy) this.#resume(this.#waiting);
+    if (this.held.isComplete) this.#server.gates.wake('held-writes');
+    this.#judgeBy(this.#sharedInForce);
   }
 
   tick(): void {
-    const { engine, sessions } = this.#server;
+    const { engine } = this.#server;
     if (this.#own !== this.#ownInForce) {
       this.#own = undefined;
-      this.#resume(this.#waiting);
+      this.#server.gates.wake('pause');
     }
-    for (const id of this.#waiting) if (!sessions.has(id)) this.#waiting.delete(id);
     this.held.retry((this.#sharedInForce ?? this.#own) !== undefined);
     this.applied();
     const { present } = engine.machine.pause;

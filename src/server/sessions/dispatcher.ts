@@ -21,7 +21,7 @@ import type { ServerHost } from '../host.ts';
 import { mayCrossSlots } from '../info/cross-slot.ts';
 import type { RequestTimer } from '../info/request-latency.ts';
 import type { GatedSession } from './gate-list.ts';
-import { firstClosed, type Gate, type Gates, type Route } from './gates.ts';
+import { type Gate, type Gates, type Route } from './gates.ts';
 import { ReadRunner } from './read-runner.ts';
 import type { TransactionRunner } from './transaction-runner.ts';
 import { loggedForm, recordError } from './transaction.ts';
@@ -69,7 +69,7 @@ export class Dispatcher {
     const { transaction } = session;
     const found = server.table.lookup(args);
     const spec = transaction.active ? found : (found?.alone ?? found);
-    let gate = firstClosed(server.gates.general.arrived, session, spec, args);
+    let gate = server.gates.general.arrived(session, spec, args);
     if (gate !== undefined) return gate;
     const refusal =
       server.gate.refusal(session, spec, args) ?? (spec?.class === 'write' ? recordError(end - start) : undefined);
@@ -78,10 +78,10 @@ export class Dispatcher {
       return this.#refuse(wrapsExec(spec, args) ? server.table.lookupName('exec') : spec, args, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
     const route = server.gates.routeOf(spec);
-    gate = firstClosed(route.accepted, session, spec, args);
+    gate = route.accepted(session, spec, args);
     if (gate !== undefined) return gate;
     if (spec.forLog !== undefined) {
-      gate = transaction.active ? undefined : firstClosed(route.write, session, spec, args);
+      gate = transaction.active ? undefined : route.write(session, spec, args);
       if (gate !== undefined) return gate;
       const logged = loggedForm(spec, args, server, session, server.engine.machine.users);
       if (typeof logged === 'string') return this.reject(spec, logged);
@@ -90,14 +90,14 @@ export class Dispatcher {
     if (transaction.active && spec.insideExec === 'queue') return this.#queue(spec, args, start, end);
     switch (spec.class) {
       case 'write':
-        return firstClosed(route.write, session, spec, args) ?? this.#write(route, spec, args, start, end);
+        return route.write(session, spec, args) ?? this.#write(route, spec, args, start, end);
       case 'read':
         this.#count(spec, args);
         this.#readRunner.run(spec, args, start, end, this.#takeSilence());
         return undefined;
       case 'session':
         if (spec.wraps !== undefined) return this.#dispatchInner(spec.wraps, args, start, end);
-        return firstClosed(route.session, session, spec, args) ?? this.#dispatchSession(route, spec, args, start, end);
+        return route.session(session, spec, args) ?? this.#dispatchSession(route, spec, args, start, end);
     }
   }
 
@@ -108,10 +108,7 @@ export class Dispatcher {
     const spec = this.#session.transaction.active ? found : (found?.alone ?? found);
     if (spec?.wraps === undefined || args.count <= spec.wraps.argCount) return gate.stalls(this.#session, spec, args);
     // A wrapper passes some gates twice: for itself, and for the command inside.
-    const stallsWrapper = this.#server.gates
-      .routeOf(spec)
-      .accepted.some(({ name, stalls }) => name === gate.name && stalls(this.#session, spec, args));
-    if (stallsWrapper) return true;
+    if (this.#server.gates.routeOf(spec).accepted(this.#session, spec, args) !== undefined) return true;
     args.shift(spec.wraps.argCount);
     const inner = table.lookup(args);
     return inner === undefined || gate.stalls(this.#session, inner, args);
@@ -134,7 +131,7 @@ export class Dispatcher {
       return undefined;
     }
     const writes = spec.name === 'exec' && session.transaction.hasWrite;
-    const gate = writes ? firstClosed(route.write, session, spec, args) : undefined;
+    const gate = writes ? route.write(session, spec, args) : undefined;
     if (gate !== undefined) return gate;
     if (writes) this.#server.writers.admitted(session, session.transaction.bytes);
     this.#count(spec, args);
@@ -151,7 +148,7 @@ export class Dispatcher {
     const idEnd = args.end(wrapper.argCount - 1);
     args.shift(wrapper.argCount);
     const spec = server.table.lookup(args);
-    let gate = firstClosed(server.gates.general.arrived, session, spec, args);
+    let gate = server.gates.general.arrived(session, spec, args);
     if (gate !== undefined) return gate;
     const isExec = spec?.name === 'exec';
     // The id is a write, even if the transaction only reads.
@@ -160,7 +157,7 @@ export class Dispatcher {
     if (refusal !== undefined) return this.#refuse(spec, args, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
     const route = server.gates.routeOf(spec);
-    gate = firstClosed(route.accepted, session, spec, args) ?? firstClosed(route.write, session, spec, args);
+    gate = route.accepted(session, spec, args) ?? route.write(session, spec, args);
     if (gate !== undefined) return gate;
     server.writers.admitted(session, isExec ? transaction.bytes : end - start);
     this.#count(spec, args);
@@ -204,7 +201,7 @@ export class Dispatcher {
       session.closeAfterReply();
       return undefined;
     }
-    return firstClosed(this.#server.gates.general.refused, session, spec, args) ?? this.reject(spec, text);
+    return this.#server.gates.general.refused(session, spec, args) ?? this.reject(spec, text);
   }
 
   /** Answers a command with this error. `spec` is undefined if the command is not known. */
@@ -219,7 +216,7 @@ export class Dispatcher {
   #write(route: Route, spec: CommandSpec, args: Args, start: number, end: number): Gate | undefined {
     const session = this.#session;
     const tries = mayBeTried(spec) ? session.tries : undefined;
-    const gate = tries === undefined ? undefined : firstClosed(route.try, session, spec, args);
+    const gate = tries === undefined ? undefined : route.try(session, spec, args);
     if (gate !== undefined) return gate;
     const timeMs = tries?.timeMs ?? TO_LOG;
     this.#count(spec, args);

@@ -26,7 +26,7 @@ export interface GatedSession extends SessionView {
     stallsRead(spec: CommandSpec, args: Args): boolean;
   };
   readonly runner: { stalls(spec: CommandSpec | undefined): boolean; awaitsCounts(): boolean };
-  readonly tries: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
+  readonly tries: { readonly awaitsTicket: boolean; stalls(spec: CommandSpec, args: Args): boolean } | undefined;
   readonly catchUp: { stalls(spec: CommandSpec, args: Args): boolean } | undefined;
 }
 
@@ -36,8 +36,8 @@ export interface GatedSession extends SessionView {
  */
 export type GateDeclaration = {
   readonly name: string;
-  /** True if the gate may open some time before the wake, which an event that is sure to come brings. */
-  readonly wakesLate?: true;
+  /** Returns true while an event that is sure to come will wake the session. The gate may open before that. */
+  readonly awaitsEvent?: (session: GatedSession) => boolean;
 } & (
   | {
       readonly stage: 'input' | 'arrived' | 'refused';
@@ -53,22 +53,34 @@ export type GateDeclaration = {
 
 export type GateHost = Pick<
   ServerHost,
-  'access' | 'accounts' | 'checks' | 'clientMemory' | 'engine' | 'memory' | 'pause' | 'replyTurns' | 'writers'
+  'access' | 'accounts' | 'clientMemory' | 'engine' | 'forecasts' | 'memory' | 'pause' | 'replyTurns' | 'writers'
 >;
 
 const isExec = (spec: CommandSpec): boolean => spec.name === 'exec';
+const awaitsReply = (session: GatedSession): boolean => !session.order.idle;
+const awaitsRoomForReply = ({ forecasts, replyTurns }: GateHost, session: GatedSession): boolean =>
+  awaitsReply(session) || forecasts.isFull || replyTurns.areTaken;
+
+/** Place in the list at which the features' checks stand, each as a gate of its own. */
+export const FEATURES: GateDeclaration = { name: '', stage: 'accepted', stalls: () => false };
 
 export const gateList = (server: GateHost): readonly GateDeclaration[] => [
   { name: 'command', stage: 'input', stalls: (session) => session.isDeferred },
-  { name: 'output', stage: 'input', wakesLate: true, stalls: (session) => session.isOutputFull },
+  {
+    name: 'output',
+    stage: 'input',
+    awaitsEvent: (session) => session.socket.bufferedBytes > 0,
+    stalls: (session) => session.isOutputFull,
+  },
   { name: 'turn', stage: 'input', stalls: (session) => session.input.isPostponed },
   { name: 'replies', stage: 'arrived', stalls: (session, spec) => session.order.isFull || session.runner.stalls(spec) },
   { name: 'users', stage: 'refused', stalls: (session) => session.usersRefresh?.isOver === false },
   { name: 'pause', stage: 'accepted', stalls: (session, spec, args) => server.pause.stalls(session, spec, args) },
+  { name: 'held-writes', stage: 'accepted', stalls: (session, spec) => server.pause.awaitsLog(session, spec) },
   {
     name: 'budget',
-    wakesLate: true,
     stage: 'accepted',
+    awaitsEvent: awaitsReply,
     // The gate `log` bounds what writes leave behind.
     concerns: (spec) => spec.class !== 'write',
     stalls: ({ order, reads }) => {
@@ -79,7 +91,7 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
   {
     name: 'reply-size',
     stage: 'accepted',
-    wakesLate: true,
+    awaitsEvent: (session) => awaitsRoomForReply(server, session),
     concerns: (spec) => spec.class === 'read' || isExec(spec),
     stalls: (session, spec, args) => server.replyTurns.areTaken && session.forecast.stallsRead(spec, args),
   },
@@ -97,11 +109,7 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
     concerns: (spec) => spec.asksAccess === true || isExec(spec),
     stalls: (session, spec, args) => server.access.stalls(session, spec, args),
   },
-  ...server.checks.all.map((check): GateDeclaration => ({
-    name: check.gateName,
-    stage: 'accepted',
-    stalls: (session, spec, args) => check.stalls(session, spec, args),
-  })),
+  FEATURES,
   {
     name: 'memory',
     stage: 'accepted',
@@ -127,7 +135,7 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
   {
     name: 'reply-size',
     stage: 'write',
-    wakesLate: true,
+    awaitsEvent: (session) => awaitsRoomForReply(server, session),
     stalls: (session, spec, args) => session.forecast.stalls(spec, args),
   },
   {
@@ -136,11 +144,16 @@ export const gateList = (server: GateHost): readonly GateDeclaration[] => [
     stalls: (session, spec, args) =>
       server.writers.stalls(session, isExec(spec) ? session.transaction.bytes : sizeOf(args)),
   },
-  { name: 'pipeline', stage: 'write', wakesLate: true, stalls: (session) => server.writers.isTooFarAhead(session) },
+  {
+    name: 'pipeline',
+    stage: 'write',
+    awaitsEvent: awaitsReply,
+    stalls: (session) => server.writers.isTooFarAhead(session),
+  },
   {
     name: 'try',
     stage: 'try',
-    wakesLate: true,
+    awaitsEvent: (session) => awaitsReply(session) || session.tries!.awaitsTicket,
     stalls: (session, spec, args) => session.tries?.stalls(spec, args) === true,
   },
 ];

@@ -7,44 +7,41 @@
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { Args } from '../../resp/args.ts';
 import type { ServerHost } from '../host.ts';
-import { type GatedSession, type GateHost, gateList, type Stage, STAGES } from './gate-list.ts';
+import type { CommandCheck } from '../service.ts';
+import { FEATURES, type GatedSession, type GateHost, gateList, type Stage, STAGES } from './gate-list.ts';
 
 export interface Gate {
   readonly name: string;
   readonly stalls: (session: GatedSession, spec: CommandSpec | undefined, args: Args) => boolean;
-  readonly wakesLate: boolean;
+  readonly awaitsEvent?: (session: GatedSession) => boolean;
   /** Held sessions in order of arrival. Gates of one name share the queue. */
   readonly queue: Set<GatedSession>;
 }
 
-/** Gates that concern a command, by stage. */
-export type Route = Readonly<Record<Stage, readonly Gate[]>>;
+/** Returns the first gate of a stage that stalls the command. */
+type Walk = (session: GatedSession, spec: CommandSpec | undefined, args: Args) => Gate | undefined;
 
-type Host = GateHost & Pick<ServerHost, 'guard' | 'log' | 'resumeSoon'>;
+/** Walks over the gates that concern a command, by stage. */
+export type Route = Readonly<Record<Stage, Walk>>;
+
+type Host = GateHost & Pick<ServerHost, 'checks' | 'guard' | 'log' | 'resumeSoon'>;
 
 /** Time between two reviews, and the most sessions of one queue at which a review looks. */
 export const REVIEW_MS = 1000;
 const REVIEWED_MAX = 256;
 
-/** Returns the first of the gates that stalls the command. */
-export function firstClosed(
-  gates: readonly Gate[],
-  session: GatedSession,
-  spec: CommandSpec | undefined,
-  args: Args,
-): Gate | undefined {
-  for (let i = 0; i < gates.length; i++) if (gates[i]!.stalls(session, spec, args)) return gates[i];
-  return undefined;
-}
-
 export class Gates {
   readonly #server: Host;
   readonly #queues = new Map<string, Set<GatedSession>>();
-  /** Gates for an unknown command, and for input that is not decoded yet. */
+  readonly #list: ReturnType<typeof gateList>;
+  /** Gate of each entry of #list; undefined for FEATURES. */
+  readonly #gates: ReadonlyArray<Gate | undefined>;
+  readonly #gatesOfChecks = new Map<CommandCheck, Gate>();
+  /** Route of an unknown command, and of input that is not decoded yet. */
   readonly general: Route;
   readonly #routes = new Map<CommandSpec, Route>();
-  /** Features' checks that #routes includes. */
-  #checks: unknown;
+  /** Walks by their code. Most routes share theirs. */
+  readonly #walks = new Map<string, Walk>();
   /** Last answer of `routeOf`: a pipeline often repeats its command. */
   #lastSpec: CommandSpec | undefined;
   #lastRoute: Route;
@@ -58,33 +55,54 @@ export class Gates {
 
   constructor(server: Host) {
     this.#server = server;
+    this.#list = gateList(server);
+    this.#gates = this.#list.map((entry) =>
+      entry === FEATURES ? undefined : ({ ...entry, queue: this.#queueOf(entry.name) } as Gate),
+    );
     this.general = this.#lastRoute = this.#makeRoute(undefined);
   }
 
   routeOf(spec: CommandSpec): Route {
-    const { all } = this.#server.checks;
-    if (spec === this.#lastSpec && all === this.#checks) return this.#lastRoute;
-    if (all !== this.#checks) this.#routes.clear();
-    this.#checks = all;
+    if (spec === this.#lastSpec) return this.#lastRoute;
     this.#lastSpec = spec;
     return (this.#lastRoute = this.#routes.getOrInsertComputed(spec, this.#makeRoute));
   }
 
-  readonly #makeRoute = (spec: CommandSpec | undefined): Route => {
-    const declared = gateList(this.#server).filter(
-      (gate) => spec === undefined || !('concerns' in gate) || gate.concerns(spec),
-    );
-    const gatesAt = (stage: Stage): Gate[] =>
-      declared
-        .filter((gate) => gate.stage === stage)
-        .map(({ name, stalls, wakesLate = false }) => ({
-          name,
-          stalls: stalls as Gate['stalls'],
-          wakesLate,
-          queue: this.#queueOf(name),
-        }));
-    return Object.fromEntries(STAGES.map((stage) => [stage, gatesAt(stage)])) as Record<Stage, Gate[]>;
+  readonly #makeRoute = (spec: CommandSpec | undefined): Route =>
+    Object.fromEntries(STAGES.map((stage) => [stage, this.#walkOf(stage, spec)])) as Record<Stage, Walk>;
+
+  /**
+   * Compiles a walk, with one call in its code for each gate. A loop would call all gates from one place, where V8 can
+   * inline none of them: that makes a small GET or SET a tenth dearer.
+   */
+  #walkOf(stage: Stage, spec: CommandSpec | undefined): Walk {
+    const statements = this.#list.flatMap((entry, i) => {
+      if (entry.stage !== stage || (spec !== undefined && 'concerns' in entry && !entry.concerns(spec))) return [];
+      return entry === FEATURES
+        ? 'const gate = askFeatures(session, spec, args); if (gate !== undefined) return gate;'
+        : `if (gates[${i}].stalls(session, spec, args)) return gates[${i}];`;
+    });
+    return this.#walks.getOrInsertComputed(`return (session, spec, args) => { ${statements.join(' ')} };`, (code) => {
+      // The code has only the texts above.
+      // eslint-disable-next-line @typescript-eslint/no-implied-eval
+      const make = new Function('gates', 'askFeatures', code) as (gates: unknown, askFeatures: Walk) => Walk;
+      return make(this.#gates, this.#askFeatures);
+    });
+  }
+
+  readonly #askFeatures: Walk = (session, spec, args) => {
+    const { all } = this.#server.checks;
+    for (let i = 0; i < all.length; i++) if (all[i]!.stalls(session, spec!, args)) return this.#gateOf(all[i]!);
+    return undefined;
   };
+
+  #gateOf(check: CommandCheck): Gate {
+    return this.#gatesOfChecks.getOrInsertComputed(check, () => ({
+      name: check.gateName,
+      stalls: (session, spec, args) => this.#server.checks.all.includes(check) && check.stalls(session, spec!, args),
+      queue: this.#queueOf(check.gateName),
+    }));
+  }
 
   #queueOf(name: string): Set<GatedSession> {
     return this.#queues.getOrInsertComputed(name, () => new Set());

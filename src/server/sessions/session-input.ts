@@ -15,13 +15,19 @@ import { parseRequestInto } from '../../resp/multibulk.ts';
 import type { ServerHost } from '../host.ts';
 import type { RequestTimer } from '../info/request-latency.ts';
 import type { DispatchedSession, Dispatcher } from './dispatcher.ts';
-import { firstClosed, type Gate, type Gates } from './gates.ts';
+import { type Gate, type Gates } from './gates.ts';
 import { runsCommands, type SessionState, type SessionWork } from './session-state.ts';
 
 /** Length of a TLS record. A connection is read by whole records, and node:tls keeps one more when it is paused. */
 const TLS_RECORD_BYTES = 16 * KiB;
 /** Commands between two looks at the clock. */
 const COMMANDS_PER_CLOCK_CHECK = 16;
+/**
+ * Limits of a short request, which goes before other postponed input: its length, and the commands that its connection
+ * must have run. Those leave out the handshakes of libraries, of which thousands come at once after a failover.
+ */
+const SHORT_REQUEST_BYTES = 4 * KiB;
+export const HANDSHAKE_COMMANDS = 8;
 /** Arguments that a connection keeps room for. */
 const ARGUMENTS_KEPT = 1024;
 
@@ -71,20 +77,20 @@ export class SessionInput {
     decoder.bulkBytesMax = isLink ? RECORD_BYTES_MAX : this.#server.engine.machine.settings['proto-max-bulk-len'];
     decoder.feed(chunk);
     // More input must not cost a held command its place at its gate.
-    if (this.#heldCommand === undefined) this.#postponeIfDue(nowMs);
+    if (this.#heldCommand === undefined && this.#server.inputScheduler.isOver(nowMs)) this.#postpone(this.#isShort);
     this.run();
   }
 
-  /** Postpones the remaining input if this turn's time is over. */
-  #postponeIfDue(nowMs: number): void {
-    if (this.#server.inputScheduler.isOver(nowMs)) this.#postpone();
+  get #isShort(): boolean {
+    const { decoder, order, traffic } = this.#session;
+    return decoder.bufferedBytes <= SHORT_REQUEST_BYTES && order.idle && traffic.commands >= HANDSHAKE_COMMANDS;
   }
 
   /** Has the input run again after that of the other connections. */
-  #postpone(): void {
+  #postpone(isShort = false): void {
     if (this.isPostponed) return;
     this.isPostponed = true;
-    this.#server.inputScheduler.leave(this.#session);
+    this.#server.inputScheduler.leave(this.#session, isShort);
   }
 
   /** Continues with input that was postponed. */
@@ -130,11 +136,13 @@ export class SessionInput {
   #runCommands(): Gate | undefined {
     const session = this.#session;
     const { decoder } = session;
-    const { input } = this.#server.gates.general;
+    const server = this.#server;
+    const { input } = server.gates.general;
     const args = this.#args;
     for (let commands = 1; runsCommands(session.state, session); commands++) {
-      if (commands % COMMANDS_PER_CLOCK_CHECK === 0) this.#postponeIfDue(this.#server.monotonicMs());
-      let gate = firstClosed(input, session, undefined, args);
+      if (commands % COMMANDS_PER_CLOCK_CHECK === 0 && server.inputScheduler.isOver(server.monotonicMs()))
+        this.#postpone();
+      let gate = input(session, undefined, args);
       if (gate !== undefined) return gate;
       if (this.#heldCommand !== undefined) gate = this.#retry(this.#heldCommand);
       else if (this.#refusal !== undefined) gate = this.#refuse(this.#refusal);
@@ -177,7 +185,8 @@ export class SessionInput {
   isGateOpen(): boolean {
     const { gate } = this;
     const session = this.#session;
-    if (gate === undefined || gate.wakesLate || !runsCommands(session.state, session)) return false;
+    if (gate === undefined || gate.awaitsEvent?.(session) === true || !runsCommands(session.state, session))
+      return false;
     const bytes = this.#heldCommand;
     if (bytes === undefined) return !gate.stalls(session, undefined, this.#args);
     const args = new Args();
@@ -287,7 +296,7 @@ export class SessionInput {
 
   /** Answers the command that was dropped, in its turn. */
   #refuse(error: string): Gate | undefined {
-    const gate = firstClosed(this.#server.gates.general.arrived, this.#session, undefined, this.#args);
+    const gate = this.#server.gates.general.arrived(this.#session, undefined, this.#args);
     if (gate !== undefined) return gate;
     this.#refusal = undefined;
     return this.#dispatcher.reject(undefined, error);
@@ -312,7 +321,7 @@ export class SessionInput {
     if (decoder.errorKind === 'queryBufferLimit') return this.#closeForInput('client-query-buffer-limit');
     // The error waits for the turn of an earlier read, which may block.
     const isBehindRead = session.lastSpec?.class === 'read';
-    const gate = isBehindRead ? firstClosed(gates.general.arrived, session, undefined, this.#args) : undefined;
+    const gate = isBehindRead ? gates.general.arrived(session, undefined, this.#args) : undefined;
     if (gate !== undefined) return gate;
     // The client may need no login, or may have sent one that this node could not judge yet. So it should try again.
     const isEarly = decoder.errorKind === 'unauthenticated' && !accounts.knowsUsers;

@@ -434,6 +434,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.order.late?.release();
     if (this.writer.pendingBytes > 0) {
       const bytes = this.writer.pendingBytes;
+      this.#server.engine.serves();
       this.#server.stats.countWrite(bytes);
       this.traffic.outputBytes += bytes;
       this.#threadTraffic.writes++;

@@ -48,6 +48,8 @@ export class Tries {
   readonly #session: SessionView;
   readonly #server: Host;
   #admission: Admission | undefined;
+  /** Latest admission, even if it is outdated. */
+  #latest: Admission | undefined;
   /** Number of the last write in a row of scripts that were worth a try, but went to the log; and the row's length. */
   #rowEnd = 0;
   #rowWrites = 0;
@@ -63,6 +65,10 @@ export class Tries {
   stalls(spec: CommandSpec, args: Args): boolean {
     this.timeMs = this.#admit(spec, args);
     return this.timeMs === STALLS;
+  }
+
+  get awaitsTicket(): boolean {
+    return this.#latest?.isOver === false;
   }
 
   #admit(spec: CommandSpec, args: Args): number {
@@ -133,7 +139,7 @@ export class Tries {
       admission.isOver = true;
       session.progressed();
     });
-    const admission = (this.#admission = { ticket, inputBytes, isOver: false as boolean });
+    const admission = (this.#admission = this.#latest = { ticket, inputBytes, isOver: false as boolean });
     return reads.mayServe(ticket) ? ticket.timeMs : STALLS;
   }
 }

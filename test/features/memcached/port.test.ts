@@ -337,6 +337,14 @@ test('stats counts the requests before it', () => {
   expect(cache.ask('stats reset', 'stats')).toMatch(/^RESET .* cmd_get 0 .* END$/);
 });
 
+test('stats counts the open connections of its port', () => {
+  const { cache, node } = new CacheNode();
+  const [gone] = [node.connect(MEMCACHED_PORT), node.connect(MEMCACHED_PORT)];
+  node.server.closed(gone);
+  node.server.closed(node.connect());
+  expect(cache.ask('stats')).toContain('STAT curr_connections 2 |');
+});
+
 describe('memcached-maxmemory', () => {
   const value = 'x'.repeat(10_000);
 

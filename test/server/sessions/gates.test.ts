@@ -1,7 +1,7 @@
 // A session says which gate holds it, and a forgotten wake only delays it.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { metricsText } from '../../../src/server/info/metrics.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
 import { REVIEW_MS } from '../../../src/server/sessions/gates.ts';
@@ -54,6 +54,15 @@ test('a review wakes a session whose wake was forgotten, and leaves one behind a
   gate.isClosed = false;
   node.clock.pass(3 * REVIEW_MS);
   expect([client.take(), node.server.gates.forgottenWakes]).toEqual(['$-1\r\n', 1]);
+});
+
+test('a review also wakes a session at a gate that replies open, once none is to come', () => {
+  const node = ManualNode.leader();
+  const stalls = vi.spyOn(node.server.writers, 'isTooFarAhead').mockReturnValue(true);
+  node.connect().send('SET k 1');
+  stalls.mockRestore();
+  node.clock.pass(3 * REVIEW_MS);
+  expect([node.server.gates.heldBy('pipeline').size, node.server.gates.forgottenWakes]).toEqual([0, 1]);
 });
 
 test('the manual lists exactly the gates that there are', () => {

@@ -17,7 +17,7 @@ import { type Fields, MEMCACHED_VERSION } from './request.ts';
 
 type Host = Pick<
   ServerHost,
-  'accounts' | 'engine' | 'group' | 'log' | 'options' | 'replyPool' | 'sessions' | 'startedAtMs' | 'version' | 'wallMs'
+  'accounts' | 'engine' | 'group' | 'log' | 'options' | 'replyPool' | 'startedAtMs' | 'version' | 'wallMs'
 >;
 
 /** Groups of `stats` about parts of memcached that have no counterpart here. They are empty. */
@@ -30,6 +30,7 @@ export class MemcachedPort implements OtherProtocol, Port {
   readonly errorPrefix = 'SERVER_ERROR ';
   #userName: string | undefined;
   counters = new Counters();
+  #connections = 0;
   /** A delayed flush is on its way through the log. */
   #isFlushing = false;
 
@@ -57,7 +58,12 @@ export class MemcachedPort implements OtherProtocol, Port {
 
   connect(session: SessionView): MemcachedConnection {
     this.counters.total_connections++;
+    this.#connections++;
     return new MemcachedConnection(this.#server, this, session);
+  }
+
+  disconnected(): void {
+    this.#connections--;
   }
 
   get refusal(): string | undefined {
@@ -110,11 +116,9 @@ export class MemcachedPort implements OtherProtocol, Port {
   }
 
   #ofProcess(): Fields {
-    const { options, sessions, startedAtMs, version } = this.#server;
+    const { options, startedAtMs, version } = this.#server;
     const nowMs = this.#server.wallMs();
     const { pid, userCpuSeconds, systemCpuSeconds } = options.process();
-    let connections = 0;
-    for (const { socket } of sessions.values()) if (this.has(socket)) connections++;
     return [
       ['pid', pid],
       ['uptime', Math.floor((nowMs - startedAtMs) / 1000)],
@@ -125,7 +129,7 @@ export class MemcachedPort implements OtherProtocol, Port {
       ['rusage_user', userCpuSeconds.toFixed(6)],
       ['rusage_system', systemCpuSeconds.toFixed(6)],
       ['max_connections', this.#values.maxclients],
-      ['curr_connections', connections],
+      ['curr_connections', this.#connections],
       ['limit_maxbytes', this.#limitBytes],
       ['threads', this.#values['io-threads']],
     ];
