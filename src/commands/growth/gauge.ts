@@ -132,7 +132,7 @@ export class Gauge {
   }
 
   findNamed(bytes: Uint8Array, start: number, end: number, db: Database = this.db): Handle {
-    const key = db.find(bytes, start, end);
+    const key = db.findAhead(bytes, start, end);
     return key === 0 || db.isExpired(key, this.overMs) ? 0 : key;
   }
 

@@ -108,6 +108,11 @@ export class KeyTable {
     return this.internals.recentKeys.find(this.keys, bytes, start, end);
   }
 
+  /** Does what `find` does, and makes the next lookup of this key cheap. */
+  findAhead(bytes: Uint8Array, start: number, end: number): Handle {
+    return this.internals.recentKeys.find(this.keys, bytes, start, end, true);
+  }
+
   isExpired(h: Handle, nowMs: number): boolean {
     return this.internals.records.isExpired(h, nowMs);
   }

@@ -32,8 +32,11 @@ export class RecentKeys {
     this.#records = records;
   }
 
-  /** Returns the record of the key bytes[start, end), or 0. `keys`: the words of any database's dictionary. */
-  find(keys: Uint32Array, bytes: Uint8Array, start: number, end: number): Handle {
+  /**
+   * Returns the record of the key bytes[start, end), or 0. `keys`: the words of any database's dictionary. With
+   * `comesAgain`, the next lookup is likely for the same key.
+   */
+  find(keys: Uint32Array, bytes: Uint8Array, start: number, end: number, comesAgain = false): Handle {
     const dictionary = this.#dictionary;
     const tag = tagOf(bytes, start, end);
     const slot = tag >>> (32 - SLOT_BITS);
@@ -46,7 +49,7 @@ export class RecentKeys {
     if (h === 0) return 0;
     // A guess in a large table misses the processor's cache, so only a key that comes twice in a row earns one.
     this.#positions[slot] = dictionary.position(h);
-    this.#tags[slot] = this.#positions[slot] === position ? tag : ~tag;
+    this.#tags[slot] = comesAgain || this.#positions[slot] === position ? tag : ~tag;
     return h;
   }
 
