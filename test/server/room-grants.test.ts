@@ -87,6 +87,15 @@ describe('at the ceiling', () => {
     expect(node.machine.room.grants).toBeGreaterThan(10);
   });
 
+  test('a long pipeline whose bounds exceed the room needs few more entries', () => {
+    const node = leader(...LIMIT);
+    const writes = times(10_000, (i) => `ZADD z ${i} m${i}`);
+    const { appliedIndex } = node.machine;
+    expect(successes(ask(node, ...writes))).toBe(writes.length);
+    expect(node.machine.room.wantedIndex).toBeGreaterThan(appliedIndex);
+    expect(node.machine.appliedIndex - appliedIndex).toBeLessThan(40);
+  });
+
   test('a deletion makes room for the write behind it', () => {
     const node = leader(...LIMIT);
     ask(node, ...copies(10));
@@ -226,11 +235,11 @@ describe.each([
 
 test('reads of consumer groups come to an end above the ceiling', () => {
   const node = leader(...LIMIT);
-  ask(node, ['EVAL', "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end", '0']);
-  ask(node, ...times(60, (i) => `XGROUP CREATE s g${i} 0`));
+  ask(node, ...copies(5), ['EVAL', "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end", '0']);
+  ask(node, ...times(25, (i) => `XGROUP CREATE s g${i} 0`));
   const client = send(
     node,
-    times(60, (i) => `XREADGROUP GROUP g${i} c STREAMS s >`),
+    times(25, (i) => `XREADGROUP GROUP g${i} c STREAMS s >`),
   );
   settle(node);
   expect(client.take().includes('\r\n-OOM ')).toBe(true);

@@ -43,8 +43,8 @@ export function applyGrant(context: CommandContext, record: RecordView, room: Ro
 
 /** Judges a client's command. One that Redis allows above `maxmemory`, as XREADGROUP, gets the overdraft. */
 export function verdictOn(spec: CommandSpec, demand: Demand, room: Room, db: number): Verdict {
-  if (demand.neededBytes === 0) return 'run';
-  if (isRefusedForMemory(spec, false)) return room.judge(demand, db);
+  const verdict = demand.neededBytes === 0 ? 'run' : room.judge(demand, db);
+  if (verdict === 'run' || isRefusedForMemory(spec, false)) return verdict;
   return demand.neededBytes < LARGE_GROWTH_BYTES || spec.onlyMoves === true ? 'run' : room.judgeOverdraft(false);
 }
 

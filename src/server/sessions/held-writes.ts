@@ -26,8 +26,8 @@ type Host = Pick<ServerHost, 'engine' | 'fail' | 'monotonicMs' | 'sessions'>;
 
 /** Longest wait of a write for room, which other writes may keep taking. */
 export const ROOM_PATIENCE_MS = 10_000;
-/** Limits of a portion. */
-const [PORTION_RECORDS_MAX, PORTION_BYTES_MAX] = [128, BATCH_TARGET_BYTES];
+/** Records of the first portion after a lack of room. Each further one has twice as many, within the limit of bytes. */
+const [FIRST_PORTION_RECORDS, PORTION_BYTES_MAX] = [128, BATCH_TARGET_BYTES];
 
 /** Records of one session. */
 interface Held {
@@ -35,6 +35,8 @@ interface Held {
   readonly records: RecordView[];
   /** Number of those that apply has held since the last portion. They stand before the ones that were not in it. */
   returned: number;
+  /** Most records of the next portion. */
+  portionRecords: number;
   /** Sequence numbers of the first and the last record of the last portion. */
   portion?: { readonly first: number; readonly last: number };
   /** Newest record that lacked room: its entry, and the time at which the session last got on. */
@@ -48,8 +50,8 @@ export function logPause(engine: Engine, order: PauseOrder, done: (error: string
 }
 
 /** Returns how many of these records the next portion takes. */
-function portionLength(records: readonly RecordView[]): number {
-  const most = Math.min(records.length, PORTION_RECORDS_MAX);
+function portionLength({ portionRecords, records }: Held): number {
+  const most = Math.min(records.length, portionRecords);
   let length = 1;
   for (let bytes = records[0]!.end; length < most && bytes + records[length]!.end <= PORTION_BYTES_MAX; length++)
     bytes += records[length]!.end;
@@ -95,11 +97,12 @@ export class HeldWrites {
   add({ bytes, start, end, session, sequence }: RecordView, lacksRoom: boolean): void {
     const record = new RecordView();
     record.read(copyBytes(bytes, start, end), 0, end - start);
-    const held = this.#bySession.getOrInsertComputed(session, () => ({ records: [], returned: 0 }));
+    const held = this.#bySession.getOrInsertComputed(session, () => ({ records: [], returned: 0, portionRecords: 0 }));
     held.records.splice(held.returned++, 0, record);
     if (lacksRoom) {
       const stuckMs = held.portion?.first === sequence ? held.shortage?.sinceMs : undefined;
       const index = this.#server.engine.machine.seenIndex;
+      held.portionRecords = FIRST_PORTION_RECORDS;
       held.shortage = { sequence, index, sinceMs: stuckMs ?? this.#server.monotonicMs() };
     }
     if (this.#sync === 'done') this.#sync = 'due';
@@ -147,7 +150,8 @@ export class HeldWrites {
    */
   #logPortion(session: number, held: Held): void {
     const { records, shortage } = held;
-    const portion = records.splice(0, shortage === undefined ? records.length : portionLength(records));
+    const portion = records.splice(0, shortage === undefined ? records.length : portionLength(held));
+    held.portionRecords = Math.max(FIRST_PORTION_RECORDS, 2 * portion.length);
     const awaited = portion.filter(({ sequence }) => this.#isAwaited(session, sequence));
     held.returned = 0;
     held.portion = { first: portion[0]!.sequence, last: portion.at(-1)!.sequence };
