@@ -1,6 +1,6 @@
 // What writes make meets the memory ceiling and maxmemory: the leader's grants, and held, retried and refused writes.
 import { afterEach, describe, expect, test } from 'vitest';
-import { entryTerm, entryTimeMs } from '../../src/base/entry.ts';
+import { entryRecordCount, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { MiB } from '../../src/base/limits.ts';
 import { NO_CLIENTS } from '../../src/engine/machine/apply-sink.ts';
 import { Machine, MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
@@ -87,13 +87,18 @@ describe('at the ceiling', () => {
     expect(node.machine.room.grants).toBeGreaterThan(10);
   });
 
-  test('a long pipeline whose bounds exceed the room needs few more entries', () => {
+  test('the writes behind a held one are logged again in growing portions', () => {
     const node = leader(...LIMIT);
-    const writes = times(10_000, (i) => `ZADD z ${i} m${i}`);
-    const { appliedIndex } = node.machine;
-    expect(successes(ask(node, ...writes))).toBe(writes.length);
-    expect(node.machine.room.wantedIndex).toBeGreaterThan(appliedIndex);
-    expect(node.machine.appliedIndex - appliedIndex).toBeLessThan(40);
+    const writes = [...times(10, () => 'COPY template same REPLACE'), ...times(2000, () => 'INCR n')];
+    const client = send(node, writes);
+    node.clock.pass(5);
+    const counts: number[] = [];
+    for (; node.proposals.length > 0; node.clock.pass(5)) {
+      counts.push(entryRecordCount(node.proposals[0]!.entry));
+      node.commitOne(node.proposals[0]!);
+    }
+    expect(successes(linesOf(client))).toBe(writes.length);
+    expect([counts.includes(128), counts.length < 16]).toEqual([true, true]);
   });
 
   test('a deletion makes room for the write behind it', () => {
