@@ -19,7 +19,7 @@ interface Needs {
 }
 
 export const AT_REST: Needs = { nodeBytes: 100 * MiB, snapshotterBytes: 65 * MiB, factor: 1 };
-const UNDER_LOAD: Needs = { nodeBytes: 240 * MiB, snapshotterBytes: 100 * MiB, factor: 1.1 };
+export const UNDER_LOAD: Needs = { nodeBytes: 240 * MiB, snapshotterBytes: 100 * MiB, factor: 1.1 };
 
 /** Share of the memory that is set aside for the input and the unsent replies of all connections, and its bounds. */
 const CONNECTIONS_SHARE = 1 / 32;
@@ -63,7 +63,7 @@ const SCRIPT_UNIT_BYTES = 16 * MiB;
 const DURING_SCRIPT: Needs = { ...AT_REST, factor: UNDER_LOAD.factor };
 
 /** Least margin for holes: even a small keyspace has a page table, and a partly filled slab of each size. */
-const MARGIN_BYTES_MIN = 8 * MiB;
+export const MARGIN_BYTES_MIN = 8 * MiB;
 
 /** Returns a node's memory limit: `memory-limit`, or else the limit of its control group. 0 stands for none. */
 export const memoryLimitOf = (values: { readonly 'memory-limit': number }, groupBytes: number): number =>

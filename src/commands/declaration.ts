@@ -159,6 +159,8 @@ interface CommandTraits {
   readonly grows?: Growth;
   /** Read that replies the same on every node, so that scripts may call it. scripting/callable.ts lists Redis's own. */
   readonly repliesAlike?: boolean;
+  /** Write that reads its key, but replies only with a number. Its reply needs no forecast (reply-forecast.ts). */
+  readonly repliesNumber?: boolean;
   /**
    * Write with the flag `denyoom` that only moves an element. It passes above maxmemory and the ceiling, since workers
    * take their jobs by it and nothing else would free the memory. Full segments refuse it.

@@ -133,6 +133,7 @@ function specOf(
     events: fields.events,
     grows: fields.grows,
     repliesAlike: fields.repliesAlike,
+    repliesNumber: fields.repliesNumber,
     onlyMoves: fields.onlyMoves,
     popsElements: fields.popsElements,
     ignoresValues: fields.ignoresValues,

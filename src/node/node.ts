@@ -38,6 +38,8 @@ import { NodeEntropy } from '../platform/node-entropy.ts';
 import { openFilesMax } from '../platform/open-files.ts';
 import { notifyServiceManager } from '../platform/service-manager.ts';
 import { SharedCellReader } from '../platform/shared-cell.ts';
+import { releaseMemory } from '../platform/release-memory.ts';
+import { residentBytes } from '../platform/resident-bytes.ts';
 import { spareBytes } from '../platform/spare-memory.ts';
 import { DiskSpill } from '../platform/spill-file.ts';
 import { StallWatch, watchStalls } from '../platform/stall-watch.ts';
@@ -405,6 +407,7 @@ export class Node {
       machineBytes: Math.min(machineBytes(), config.values['memory-limit'] || Infinity),
       groupMemoryBytes: groupMemoryReader(),
       collectGarbage,
+      processMemory: { residentBytes, release: releaseMemory },
       heapBytes: getHeapStatistics().heap_size_limit,
       hasSnapshotter: this.#hasSnapshotter,
       protection: identity?.bootstrap['protection'] as BackupProtection | undefined,

@@ -58,6 +58,7 @@ import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
 import type { OpenReplayer } from './replayer.ts';
 import type { ReplicaStream } from './replicas/stream.ts';
+import type { ProcessMemory } from './resident-memory.ts';
 import type { ActiveList, ApplyObserver, CommandCheck, ExecPreparer, OtherProtocol, Service } from './service.ts';
 import type { ConnectionBudget } from './sessions/connection-budget.ts';
 import type { ReplyForecasts } from './sessions/reply-forecast.ts';
@@ -119,6 +120,8 @@ export interface ServerOptions {
   readonly groupMemoryBytes?: () => number;
   /** Runs a full garbage collection, which alone gives a WebAssembly memory back. */
   readonly collectGarbage?: () => void;
+  /** Without it, connections borrow memory by the formula alone. */
+  readonly processMemory?: ProcessMemory;
   /** Limit of V8's heap, on which scripts allocate. Without it this node asks for no ceiling for scripts. */
   readonly heapBytes?: number;
   /** A snapshotter runs beside this node, or may do so later. */
@@ -397,11 +400,17 @@ export interface ServerHost extends ServerApi {
     readonly changesError: string;
     /** Longest reply that fits beside the data. */
     readonly ownReplyBytes: number;
+    replyBytesBeside(dataBytes: number): number;
+    /** Memory of the data and the indexes. */
+    readonly residentBytes: number;
+    readonly processBytesMax: number;
     readonly room: {
       readonly marginBytes: number;
       readonly isExhausted: boolean;
       readonly areIndexesWasteful: boolean;
+      readonly fitsConnection: boolean;
       derivedHoleBytes: number;
+      connectionBytes: number;
     };
     /** Memory that this node can spare for a script; 0: all of `script-bytes-max`. */
     readonly ownScriptBytes: number;

@@ -9,6 +9,7 @@
 //   but only while the member is connected: it has no holes after a restart, and cannot report its recovery meanwhile.
 import { MiB } from '../base/limits.ts';
 import {
+  AT_REST,
   budgetBytesOf,
   CEILING_SHARE_FULL,
   ceilingBytesOf,
@@ -29,7 +30,7 @@ type Host = Pick<ServerHost, 'engine' | 'group' | 'log' | 'monotonicMs' | 'optio
 
 interface Ceiling {
   readonly bytes: number;
-  /** Set while fragmentation lowers `bytes`: the ceiling without it. */
+  /** Set while fragmentation or connections lower `bytes`: the ceiling without them. */
   readonly usualBytes?: number;
 }
 
@@ -95,7 +96,7 @@ export class MemoryCeiling {
 
   constructor(server: Host) {
     this.#server = server;
-    this.room = new MemoryRoom(server, () => this.#residentBytes);
+    this.room = new MemoryRoom(server, () => this.residentBytes);
   }
 
   /** Limit for the keyspace, by which writes are judged. */
@@ -134,7 +135,7 @@ export class MemoryCeiling {
   }
 
   /** Part of `heldBytes` that is in memory. */
-  get #residentBytes(): number {
+  get residentBytes(): number {
     const { machine } = this.#server.engine;
     return machine.bootstrapped ? Math.min(this.heldBytes, machine.keyspace.residentBytes + this.#otherBytes) : 0;
   }
@@ -159,25 +160,34 @@ export class MemoryCeiling {
     if (this.ownBytes === 0) return Infinity;
     // The keyspace's holes are left out, since defragmentation closes them.
     const holeBytes = Math.max(0, this.room.derivedHoleBytes - this.room.marginBytes);
-    return this.ownBytes + excessBytesOf(this.ownBytes) - this.#residentBytes - holeBytes;
+    return this.ownBytes + excessBytesOf(this.ownBytes) - this.residentBytes - holeBytes;
   }
 
   /** Longest reply that fits beside the data; Infinity without a memory limit. */
   get ownReplyBytes(): number {
+    return this.replyBytesBeside(this.residentBytes);
+  }
+
+  replyBytesBeside(dataBytes: number): number {
     const { machine } = this.#server.engine;
     const largestBytes = this.#limitBytes > 0 && machine.bootstrapped ? machine.keyspace.largestLoadBytes : 0;
-    return replyBytesOf(this.#limitBytes, this.#residentBytes, this.#snapshotter, largestBytes);
+    return replyBytesOf(this.#limitBytes, dataBytes, this.#snapshotter, largestBytes);
   }
 
   /**
    * Returns the memory for the input and the unsent replies of all connections; undefined without a memory limit.
-   * `connectionBytes`: memory of the connections' own objects.
+   * `takenBytes`: memory of the connections' own objects and of the features' buffers.
    */
-  budgetBytes(connectionBytes: number): number | undefined {
+  budgetBytes(takenBytes: number): number | undefined {
     if (this.#limitBytes === 0) return undefined;
     const { maxclients } = this.#server.options.config.values;
-    const otherBytes = connectionBytes + (this.#snapshotter === 'node' ? this.#reservedBytes : 0);
-    return budgetBytesOf(this.#limitBytes, this.#residentBytes, otherBytes, this.#snapshotter, maxclients);
+    const otherBytes = takenBytes + (this.#snapshotter === 'node' ? this.#reservedBytes : 0);
+    return budgetBytesOf(this.#limitBytes, this.residentBytes, otherBytes, this.#snapshotter, maxclients);
+  }
+
+  /** Memory limit without the memory of an idle snapshotter; Infinity: none. */
+  get processBytesMax(): number {
+    return (this.#limitBytes || Infinity) - (this.#snapshotter === 'none' ? 0 : AT_REST.snapshotterBytes);
   }
 
   /** Data that still fit below the lowest ceiling; negative above it, Infinity without one. */
@@ -206,7 +216,8 @@ export class MemoryCeiling {
   }
 
   get #advice(): string {
-    if (this.lowest.usualBytes !== undefined) return 'try again once it has defragmented, which waits for snapshots';
+    if (this.lowest.usualBytes !== undefined)
+      return 'try again once it has defragmented, which waits for snapshots, or has fewer connections';
     if (this.needsVacantBytes) return 'try again once the indexes have been filled anew';
     return this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
   }
@@ -214,7 +225,8 @@ export class MemoryCeiling {
   get #name(): string {
     const { bytes, limit, member, usualBytes } = this.lowest;
     const size = `${Math.floor(bytes / MiB)} MiB`;
-    if (usualBytes !== undefined) return `the memory ceiling of node ${member} (${size}, lowered by fragmentation)`;
+    if (usualBytes !== undefined)
+      return `the memory ceiling of node ${member} (${size}, lowered by fragmentation or connections)`;
     if (limit === 'tier-disk') return `the ceiling of the tier's disk on node ${member} (${size})`;
     const why = limit === 'tier-memory' ? ' of data, with all that can go to its tier' : '';
     return `the memory ceiling of node ${member} (${size}${why})`;
@@ -322,7 +334,7 @@ export class MemoryCeiling {
     const { engine, options } = this.#server;
     if (options.heapBytes === undefined) return 0;
     const { bootstrapped, settings } = engine.machine;
-    const bytes = scriptBytesOf(options.heapBytes, limitBytes, this.#residentBytes, snapshotter);
+    const bytes = scriptBytesOf(options.heapBytes, limitBytes, this.residentBytes, snapshotter);
     return bytes < (bootstrapped ? settings : options.config.values)['script-bytes-max'] ? bytes : 0;
   }
 
@@ -379,7 +391,8 @@ export class MemoryCeiling {
     if (nowMs - this.#warnedMs[kind] < WARN_MS) return;
     this.#warnedMs[kind] = nowMs;
     const details = { ceilingBytes, member };
-    if (kind === 'holes') log.warn(details, 'fragmentation has lowered the memory ceiling: writes are refused for now');
+    if (kind === 'holes')
+      log.warn(details, 'fragmentation or connections have lowered the memory ceiling: writes are refused for now');
     else if (kind === 'disk')
       log.warn(details, "the data have reached the ceiling of a tier's disk: writes are refused");
     else log.warn(details, 'the data have reached the memory ceiling: writes that need memory are refused');

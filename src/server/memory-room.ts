@@ -1,7 +1,8 @@
 // Measures the room under this node's memory limit. The ceiling counts used bytes, but the kernel counts pages, and so
-// also the holes that deleted data leave. Data and holes together may take the ceiling plus its margin.
+// also the holes that deleted data leave. The connections' own memory counts as holes. Data and holes together may take
+// the ceiling plus its margin.
 import { MiB } from '../base/limits.ts';
-import { marginBytesOf } from '../base/memory-needs.ts';
+import { MARGIN_BYTES_MIN, marginBytesOf } from '../base/memory-needs.ts';
 import type { ServerHost } from './host.ts';
 
 /** Shares of the margin: the room is short below the first, and stays short until it is above the second. */
@@ -16,6 +17,8 @@ export class MemoryRoom {
   isShort = false;
   /** Holes between the data of `Engine.derivedBytes`, which no defragmentation closes. Set by the indexes. */
   derivedHoleBytes = 0;
+  /** Memory of the connections' own objects, without their input and replies. Set by client-memory.ts. */
+  connectionBytes = 0;
   readonly #server: Pick<ServerHost, 'engine'>;
   readonly #residentBytes: () => number;
   /** Ceiling that the memory limit gives; 0: none. */
@@ -53,8 +56,15 @@ export class MemoryRoom {
     return this.derivedHoleBytes + this.#server.engine.vacantBytes > this.marginBytes / 2;
   }
 
+  /** False if the data and many connections take all the room. Holes do not count, since they will be closed. */
+  get fitsConnection(): boolean {
+    if (this.#usualBytes === 0 || this.connectionBytes < MARGIN_BYTES_MIN) return true;
+    return this.#residentBytes() + this.connectionBytes < this.#usualBytes + this.marginBytes;
+  }
+
   get #holeBytes(): number {
-    return this.#server.engine.machine.keyspace.holeBytes + this.derivedHoleBytes;
+    const connectionBytes = Math.floor(this.connectionBytes / MiB) * MiB;
+    return this.#server.engine.machine.keyspace.holeBytes + this.derivedHoleBytes + connectionBytes;
   }
 
   get #unitBytes(): number {

@@ -689,6 +689,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     // No client may see half a record. The engine flushes when apply ends or pauses.
     if (this.engine.machine.isApplying) return;
     this.ceiling.watchRoom();
+    this.clientMemory.watchData();
     this.memory.open();
     for (const service of this.services) service.beforeFlush?.();
     this.serveWokenReads();

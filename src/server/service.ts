@@ -104,6 +104,8 @@ export interface Service {
   readonly protocol?: OtherProtocol | undefined;
   /** Limit for the keys of one database, which evicts only those. */
   readonly memoryLimit?: MemoryLimit;
+  /** Returns the memory of the feature's buffers, which connections then cannot borrow. */
+  readonly bufferBytes?: () => number;
   readonly info?: readonly InfoPart[];
   /** Labels for all metrics of the node. */
   readonly labels?: Readonly<Record<string, string>> | undefined;

@@ -67,6 +67,21 @@ describe('a gigabyte of replies is answered within the limit', () => {
   });
 });
 
+test('memory that unread replies have taken goes to the data, within the limit', async (context) => {
+  needs(context, 'procfs');
+  const { cluster, leader } = await start();
+  const sockets = Array.from({ length: 8 }, () => net.connect({ host: '127.0.0.1', port: leader.port }));
+  // The node may close these clients.
+  for (const socket of sockets)
+    socket.on('error', () => undefined).write(repeated(100, GET).map(encodeCommand).join(''));
+  const usedBytes = async (): Promise<number> =>
+    Number(/^clients_budget_used:(\d+)/m.exec(String(await leader.ask('INFO', 'clients')))?.[1]);
+  await expect.poll(usedBytes, { timeout: 20_000 }).toBeGreaterThan(150 * MiB);
+  for (let i = 0; i < 220; i++) await leader.ask('COPY', 'big', `copy:${i}`);
+  for (const socket of sockets) socket.destroy();
+  expectWithinLimit(cluster);
+});
+
 test('a reply of three gigabytes is refused within the limit, however often it is asked for', async (context) => {
   needs(context, 'procfs');
   const { cluster, leader } = await start();

@@ -14,7 +14,8 @@ const [CEILING_BYTES, ROOM_BYTES] = [32 * MiB, 40 * MiB];
 const BATCH = 16;
 /** Most that one batch of writes can take beyond the room. */
 const OVERRUN_BYTES = MiB;
-const LOWERED = /^OOM .* ceiling of node n\d \(\d+ MiB, lowered by fragmentation\): try again once it has defragmented/;
+const LOWERED =
+  /^OOM .* ceiling of node n\d \(\d+ MiB, lowered by fragmentation or connections\): try again once it has defragmented/;
 const SET = `local v = string.rep('v', ARGV[3]) for i = ARGV[2], ARGV[2] + ${BATCH - 1} do redis.call('SET', ARGV[1] .. i, v) end`;
 const THIN = `for i = 0, ARGV[2] do if i % 5 < 3 then redis.call('DEL', ARGV[1] .. i) end end`;
 
@@ -92,7 +93,7 @@ describe.each([
     expect(errorOf(asker)).toMatch(LOWERED);
     expect(node.machine.keyspace.evictedKeys).toBe(evictedKeys);
     expect(warn.mock.calls.map(([, message]) => message)).toEqual([
-      expect.stringMatching(/^fragmentation has lowered/),
+      expect.stringMatching(/^fragmentation or connections have lowered/),
     ]);
     expect(asker.ask('DEL', 'b0')).toBe(1);
     thaw();

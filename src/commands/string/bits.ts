@@ -279,6 +279,7 @@ export const bitCommands: readonly CommandSpec[] = [
     arity: 4,
     flags: ['write', 'denyoom'],
     keyFlags: ['RW', 'access', 'update'],
+    repliesNumber: true,
     since: '2.2.0',
     summary: 'Sets or clears a bit of a string and returns what it was',
     grows: (gauge) => lengthening(gauge, Math.floor(integerClamped(gauge.args, 2) / 8) + 1),

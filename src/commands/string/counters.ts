@@ -94,6 +94,7 @@ const command = family({
   keys: ONE_KEY,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
+  repliesNumber: true,
   since: '1.0.0',
 });
 

@@ -308,6 +308,7 @@ export const zsetMemberCommands: readonly CommandSpec[] = [
     arity: 4,
     flags: ['write', 'denyoom', 'fast'],
     keyFlags: ['RW', 'access', 'update'],
+    repliesNumber: true,
     since: '1.2.0',
     summary: 'Adds to the score of a member',
     complexity: 'O(log(N)) where N is the number of members in the set',

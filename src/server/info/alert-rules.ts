@@ -344,8 +344,8 @@ function clusterRules({ text, number, size }: Fields): Rule[] {
       isNear(ceilingBytes) && !isNear(memoryBytesMax),
       'memory',
       'warning',
-      `Fragmentation on ${text('memory_ceiling_lowest_member')} has lowered the memory ceiling to ${size('memory_ceiling_lowest')}, and the data use ${size('used_memory')}`,
-      'Wait until it has defragmented; if this recurs, give it more memory',
+      `Fragmentation or connections on ${text('memory_ceiling_lowest_member')} have lowered the memory ceiling to ${size('memory_ceiling_lowest')}, and the data use ${size('used_memory')}`,
+      'Wait until it has defragmented, or close connections; if this recurs, give it more memory',
     ],
     [
       isNear(memoryBytesMax),

@@ -9,9 +9,11 @@
 // What must hold:
 // - Only clients that don't read have more than OUTPUT_ALLOWANCE_BYTES of unsent replies.
 // - The budget closes no client for its input while that client sends, or waits for this node.
+// - The data come first: connections give back what they have borrowed as the data grow.
 // - The cron looks only at connections with unsent replies or a reservation, until a limit is exceeded.
 import { KiB, MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
 import type { ServerHost } from '../host.ts';
+import { ResidentMemory } from '../resident-memory.ts';
 import { keptBytesOf, memoryOf } from './client-info.ts';
 import { ConnectionBudget, type Holding } from './connection-budget.ts';
 import type { SessionView } from './session-view.ts';
@@ -22,9 +24,11 @@ type Host = Pick<
   | 'ceiling'
   | 'isOverOutputLimit'
   | 'log'
+  | 'monotonicMs'
   | 'options'
   | 'pubsub'
   | 'replicas'
+  | 'services'
   | 'sessions'
   | 'stats'
   | 'tracking'
@@ -38,13 +42,19 @@ export const STUCK_MS = 3000;
 const PROGRESS_BYTES = 16 * KiB;
 /** Share of the machine's memory that is the budget of a node without a memory limit. */
 const MACHINE_SHARE = 1 / 4;
-/** Memory of a connection's own objects, and that of TLS beside them. Only a budget that borrows can make up for it. */
+/** Memory of a connection's own objects, and that of TLS beside them. */
 const CONNECTION_BYTES = 8 * KiB;
 const TLS_BYTES = 80 * KiB;
 /** Least distance between the memory that replies may take and that at which clients are closed. */
 const EXCESS_BYTES_MIN = 32 * MiB;
 /** Growth of unsent bytes that causes a check of all connections: pushes are not counted one by one. */
 const CHECK_BYTES = 64 * MiB;
+
+/** Resident memory that is left to load when replies begin to wait, and when clients are closed. */
+const SPARE_BYTES_FOR_REPLIES = 96 * MiB;
+const SPARE_BYTES_MIN = 24 * MiB;
+/** Growth of the data that renews the budget before the next cron. */
+const DATA_GROWTH_BYTES = 16 * MiB;
 
 /** State of a connection at its last progress. */
 interface Progress {
@@ -65,7 +75,11 @@ export class ClientMemory {
   readonly #watched = new Map<SessionView, Progress>();
   /** Sum of `Holding.keptBytes`. */
   #keptBytes = 0;
-  #tlsConnections = 0;
+  readonly #resident: ResidentMemory;
+  /** Most that `roomBytes` may be by the process's resident size. */
+  #residentRoomBytes = Infinity;
+  /** Memory of the data at the last `renew`. */
+  #dataBytes = 0;
   #grownBytes = 0;
   /** Connections whose replies have waited for the budget since the last cron, and in the period before. */
   #shortOfRoom = new Set<Holding>();
@@ -74,16 +88,17 @@ export class ClientMemory {
   constructor(server: Host, machineBytes: number) {
     this.#server = server;
     this.#machineBytes = machineBytes;
+    this.#resident = new ResidentMemory(server.options.processMemory);
   }
 
   entered(session: SessionView): void {
-    if (session.socket.isTls) this.#tlsConnections++;
+    this.#server.ceiling.room.connectionBytes += ownBytesOf(session);
     this.budget.resize(this.budget.limitBytes, this.#server.sessions.size);
   }
 
   /** Call it when the session's socket is gone. */
   left(session: SessionView): void {
-    if (session.socket.isTls) this.#tlsConnections--;
+    this.#server.ceiling.room.connectionBytes -= ownBytesOf(session);
     this.#forget(session);
   }
 
@@ -99,9 +114,39 @@ export class ClientMemory {
 
   /** Works out the budget from the memory that is free now. */
   renew(): void {
-    const { ceiling, sessions } = this.#server;
-    const bytes = ceiling.budgetBytes(sessions.size * CONNECTION_BYTES + this.#tlsConnections * TLS_BYTES);
-    this.budget.resize(bytes ?? Math.max(this.bytesMax, REPLY_BYTES_MIN), sessions.size);
+    const { budget } = this;
+    const { ceiling, services, sessions } = this.#server;
+    const takenBytes = services.reduce(
+      (sum, { bufferBytes }) => sum + (bufferBytes?.() ?? 0),
+      ceiling.room.connectionBytes,
+    );
+    budget.resize(ceiling.budgetBytes(takenBytes) ?? Math.max(this.bytesMax, REPLY_BYTES_MIN), sessions.size);
+    this.#dataBytes = ceiling.residentBytes;
+    const resident = this.#resident;
+    const knownBytes = this.#dataBytes + takenBytes + budget.usedBytes + this.#keptBytes;
+    resident.look(ceiling.processBytesMax, knownBytes, this.#server.monotonicMs());
+    // The formula reserves this much however full the node is.
+    const leastBytes = ceiling.budgetBytes(Infinity) ?? 0;
+    const possibleBytes = budget.outputBytes + resident.spareBytes;
+    budget.outputBytesMax = Math.max(leastBytes, possibleBytes - SPARE_BYTES_FOR_REPLIES);
+    this.#residentRoomBytes = Math.max(
+      leastBytes + ceiling.replyBytesBeside(Infinity),
+      possibleBytes + this.#keptBytes + resident.garbageBytes - SPARE_BYTES_MIN,
+    );
+  }
+
+  /** Takes borrowed memory back as soon as the data have grown. Until the next `cron` they might take all of it. */
+  watchData(): void {
+    if (this.#server.ceiling.residentBytes - this.#dataBytes >= DATA_GROWTH_BYTES) this.#renewAndEnforce();
+  }
+
+  #renewAndEnforce(): void {
+    const { budget } = this;
+    this.renew();
+    if (budget.outputBytes + this.#keptBytes > this.roomBytes) this.#evictBeyondRoom();
+    const { favoured } = budget;
+    // The next run over that input refuses its command.
+    if (favoured !== undefined && favoured.reservedBytes > budget.limitBytes) favoured.wake();
   }
 
   /** Notes what a connection holds now. `inputBytes`: memory of its input that has not run. */
@@ -179,12 +224,11 @@ export class ClientMemory {
 
   cron(): void {
     const { budget } = this;
-    this.renew();
+    this.#renewAndEnforce();
     const tickMs = 1000 / this.#server.options.config.values.hz;
     for (const [session, progress] of this.#watched) this.#review(session, progress, tickMs);
     if (this.#wantedBytes > 0 && budget.usedBytes + this.#keptBytes > this.#wantedBytes)
       this.#evict(this.#wantedBytes, (session) => memoryOf(session, this.#server), 'maxmemory-clients');
-    if (budget.outputBytes + this.#keptBytes > this.roomBytes) this.#evictBeyondRoom();
     if (this.waiting > 0) this.#closeStuck();
     this.#wereShortOfRoom = this.#shortOfRoom.size;
     if (this.#wereShortOfRoom > 0) this.#shortOfRoom = new Set();
@@ -283,7 +327,8 @@ export class ClientMemory {
    */
   get roomBytes(): number {
     const { limitBytes } = this.budget;
-    return Math.max(limitBytes, this.replyBytesMax) + Math.max(EXCESS_BYTES_MIN, limitBytes / 8);
+    const bytes = Math.max(limitBytes, this.replyBytesMax) + Math.max(EXCESS_BYTES_MIN, limitBytes / 8);
+    return Math.min(bytes, this.#residentRoomBytes);
   }
 
   /** Returns the length above which a reply is refused while it is written. */
@@ -316,6 +361,8 @@ export class ClientMemory {
     }
   }
 }
+
+const ownBytesOf = ({ socket }: SessionView): number => CONNECTION_BYTES + (socket.isTls ? TLS_BYTES : 0);
 
 const sumOf = (sessions: readonly SessionView[], bytesOf: (session: SessionView) => number): number =>
   sessions.reduce((sum, session) => sum + bytesOf(session), 0);

@@ -1,4 +1,4 @@
-// Decides who may connect: up to maxclients clients, only local ones in protected mode, and always the snapshotter,
+// Decides who may connect: up to maxclients clients if their memory fits, only local ones in protected mode, and always the snapshotter,
 // without which the log is never cut. Other shards count as snapshotters here. Owns the guests.
 //
 // A connection identifies itself only by its commands. So when all places are taken, some are admitted as guests. A
@@ -15,7 +15,10 @@ import type { ServerHost } from '../host.ts';
 import { SessionMode } from './session-modes.ts';
 import type { SessionView } from './session-view.ts';
 
-type Host = Pick<ServerHost, 'accounts' | 'log' | 'monotonicMs' | 'options' | 'protocolOf' | 'sessions' | 'stats'>;
+type Host = Pick<
+  ServerHost,
+  'accounts' | 'ceiling' | 'log' | 'monotonicMs' | 'options' | 'protocolOf' | 'sessions' | 'stats'
+>;
 
 /**
  * Connections that may count as the snapshotter's. A snapshotter has two to each member, and each member may have one
@@ -32,8 +35,8 @@ assert(
   'connections beyond maxclients must leave file descriptors for the log and the peers',
 );
 
-/** Interval between warnings of a possible attack, as in Redis. */
-const ATTACK_WARNING_MS = 60_000;
+/** Interval between two warnings of one kind, as in Redis for a possible attack. */
+const WARNING_MS = 60_000;
 const MAX_CLIENTS = 'ERR max number of clients reached';
 const PROTECTED =
   'DENIED Holdfast is running in protected mode because protected mode is enabled and no password is set for the default user. ' +
@@ -45,6 +48,7 @@ export class ConnectionAdmission {
   readonly #guests = new Set<SessionView>();
   readonly #snapshotters = new Set<SessionView>();
   #attackWarnedUntilMs = -Infinity;
+  #memoryWarnedUntilMs = -Infinity;
 
   constructor(server: Host) {
     this.#server = server;
@@ -71,9 +75,18 @@ export class ConnectionAdmission {
       this.#refuse(socket, PROTECTED);
       return false;
     }
+    if (!this.#server.ceiling.room.fitsConnection) this.#warnOfMemory();
     if (this.#hasRoom || this.#guests.size < GUESTS_MAX) return true;
     this.#refuse(socket, MAX_CLIENTS);
     return false;
+  }
+
+  #warnOfMemory(): void {
+    const { log, sessions } = this.#server;
+    const nowMs = this.#server.monotonicMs();
+    if (nowMs < this.#memoryWarnedUntilMs) return;
+    this.#memoryWarnedUntilMs = nowMs + WARNING_MS;
+    log.warn({ connections: sessions.size }, 'refusing new clients: the data leave no memory for more connections');
   }
 
   #refuse(socket: ClientSocket, text: string): void {
@@ -85,8 +98,9 @@ export class ConnectionAdmission {
 
   get #hasRoom(): boolean {
     return (
+      this.#server.ceiling.room.fitsConnection &&
       this.#server.sessions.size - this.#guests.size - this.#snapshotters.size <
-      this.#server.options.config.values.maxclients
+        this.#server.options.config.values.maxclients
     );
   }
 
@@ -141,7 +155,7 @@ export class ConnectionAdmission {
     if (!args.is(0, 'POST') && !args.is(0, 'HOST:')) return false;
     const now = this.#server.monotonicMs();
     if (now >= this.#attackWarnedUntilMs) {
-      this.#attackWarnedUntilMs = now + ATTACK_WARNING_MS;
+      this.#attackWarnedUntilMs = now + WARNING_MS;
       this.#server.log.warn(
         { client: session.socket.remoteAddr },
         'possible attack: closing a client that speaks HTTP; a web page may be trying to send commands',

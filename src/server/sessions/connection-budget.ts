@@ -52,6 +52,8 @@ export class Holding {
 
 export class ConnectionBudget {
   limitBytes = Infinity;
+  /** Most unsent replies for which the process really has memory. It may be below `limitBytes`. */
+  outputBytesMax = Infinity;
   /** Memory that a connection may hold for input, and again for replies, even while the budget is used. */
   allowanceBytes = allowanceBytesOf(Infinity, 1);
   /** Sum of each holding's input or reservation, whichever is larger. */
@@ -83,12 +85,12 @@ export class ConnectionBudget {
   }
 
   get isUsed(): boolean {
-    return this.freeBytes < FREE_BYTES_MIN;
+    return this.freeBytes < FREE_BYTES_MIN || this.outputBytes > this.outputBytesMax;
   }
 
   /** True while replies take less than half, which leaves the rest to commands and to clients that read late. */
   get hasRoomForReplies(): boolean {
-    return this.outputBytes < this.limitBytes / 2 && !this.isUsed;
+    return this.outputBytes < Math.min(this.limitBytes, this.outputBytesMax) / 2 && !this.isUsed;
   }
 
   /** True while connections may queue reads and replies only within their allowances. */

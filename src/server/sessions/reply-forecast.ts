@@ -63,6 +63,7 @@ export interface Queue {
 /** Returns whether the reply may contain values. */
 function returnsValues(spec: CommandSpec, args: Args): boolean {
   if (spec.class === 'read') return true;
+  if (spec.repliesNumber === true) return false;
   if (spec.keyFlagsFrom === undefined) return spec.keyFlags?.includes('access') === true;
   // Only an option makes SET return the old value.
   return args.count > Math.abs(spec.arity) && spec.keyFlagsFrom(args, 0).includes('access');

@@ -284,7 +284,9 @@ export class SessionInput {
     const session = this.#session;
     const { decoder, holding, transaction } = session;
     const { budget } = this.#server.clientMemory;
-    if (bytes <= Math.max(budget.commandBytesMax, holding.reservedBytes, budget.allowanceBytes)) return false;
+    // A reservation holds until the data have grown so much that the whole budget is smaller.
+    const reservedBytes = Math.min(holding.reservedBytes, budget.limitBytes);
+    if (bytes <= Math.max(budget.commandBytesMax, reservedBytes, budget.allowanceBytes)) return false;
     const what = transaction.bytes > 0 ? 'transaction' : 'command';
     const error = oversizedError(what, bytes, budget.commandBytesMax);
     if (transaction.bytes > 0) transaction.drop(error);

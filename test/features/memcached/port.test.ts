@@ -4,6 +4,7 @@ import { MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { digestText } from '../../../src/engine/machine/machine.ts';
 import { LINE_BYTES_MAX, RETRIEVAL_BYTES_MAX } from '../../../src/features/memcached/server/text-protocol.ts';
+import { ITEM_BYTES_MAX } from '../../../src/store/keyspace/item.ts';
 import { ManualNode, sentBy } from '../../server/manual-node.ts';
 import { restored, snapshotOf } from '../../snapshots/twins.ts';
 import { pair } from '../standby/regions.ts';
@@ -474,4 +475,12 @@ describe('no client harms the node', () => {
       'not allowed in HOLDFAST ONCE',
     );
   });
+});
+
+test('the longest requests fit the least budget of connections, and a longer item is refused unread', () => {
+  const { budget } = ManualNode.leader('--memory-limit', '64mb').server.clientMemory;
+  expect(Math.max(RETRIEVAL_BYTES_MAX, ITEM_BYTES_MAX + LINE_BYTES_MAX)).toBeLessThan(budget.commandBytesMax);
+  const { cache } = new CacheNode('--memory-limit', '64mb');
+  expect(cache.ask(`set k 0 0 ${12 * MiB}`)).toBe('SERVER_ERROR object too large for cache');
+  expect(cache.ask('x'.repeat(12 * MiB), 'get k')).toBe('END');
 });

@@ -1,6 +1,7 @@
 // Clients that share the budget of connections on one node.
-import { describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
+import { LINK_USER } from '../../../src/commands/acl/users.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../../src/server/info/metrics.ts';
 import { STUCK_MS } from '../../../src/server/sessions/client-memory.ts';
@@ -61,8 +62,15 @@ function ask(node: ManualNode, command: string): string {
   return sender.socket.take();
 }
 
+/** Adds so many MiB to the data, without a run of the cron. */
+function grow(node: ManualNode, count: number): void {
+  for (let i = 0; i < count; i++) expect(ask(node, `SET grown:${i} ${text(MiB - KiB)}`)).toBe('+OK\r\n');
+}
+
 const field = (node: ManualNode, name: string): number =>
   Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(node.server.info(undefined, ['clients']))![1]);
+
+afterEach(() => void (ManualNode.serverOptions = {}));
 
 describe('a client that is held back', () => {
   test('is read ahead by one read, is not closed, and loses nothing', () => {
@@ -136,6 +144,24 @@ describe('a large command', () => {
     expect(metrics).toContain(`\nholdfast_clients_budget_bytes ${BUDGET_BYTES}\n`);
     expect(metrics).toMatch(/\nholdfast_clients_budget_used_bytes 9\d{6}\n/);
     expect(metrics).toContain('\nholdfast_clients_budget_waiting 1\n');
+  });
+
+  test('of another shard or a standby does not wait behind those of clients', () => {
+    const node = ManualNode.leader(...LIMIT);
+    const senders = [9, 9, 3].map((size) => new Sender(node, resp(['ECHO', text(size * MiB)])));
+    [...node.server.sessions.values()].at(-1)!.account = LINK_USER;
+    for (const sender of senders) sender.step(100);
+    expect(senders.map(({ socket }) => socket.paused)).toEqual([false, true, false]);
+  });
+
+  test('is refused on its way if the data take the memory that it has borrowed', () => {
+    const node = ManualNode.leader('--memory-limit', '400mb');
+    const sender = new Sender(node, resp(['DEL', text(80 * MiB)]), resp(['PING']));
+    sender.step();
+    grow(node, 120);
+    expect(sender.socket.take()).toMatch(/^-OOM too much input at once/);
+    expect(settle(node, [sender])).toBeLessThan(MiB);
+    expect(sender.socket.take()).toBe('+PONG\r\n');
   });
 
   test('is refused by its header if it can never fit, and the connection goes on', () => {
@@ -260,5 +286,70 @@ describe('a client that sends a whole pipeline before it reads', () => {
       expect(field(node, 'clients_budget_used')).toBeLessThan(BUDGET_BYTES);
     }
     expect(senders.filter(({ socket }) => socket.closing)).toEqual([]);
+  });
+});
+
+describe('the resident size of the process', () => {
+  /** Returns a node whose process has `otherBytes` beside its unsent replies, and a client that reads no reply. */
+  function unreadReplies(otherBytes: number) {
+    const process = { otherBytes, garbageBytes: 0, unsentBytes: (): number => 0 };
+    ManualNode.serverOptions = {
+      processMemory: {
+        residentBytes: () => process.otherBytes + process.garbageBytes + process.unsentBytes(),
+        release: () => void (process.garbageBytes = 0),
+      },
+    };
+    const node = ManualNode.leader('--memory-limit', '512mb');
+    grow(node, 1);
+    const sender = new Sender(node, ...times(200, ['GET', 'grown:0']));
+    const { socket } = sender;
+    socket.reads = false;
+    process.unsentBytes = () => (socket.closing ? 0 : socket.bufferedBytes);
+    pass(node, [sender], STUCK_MS / 2);
+    return { node, process, socket };
+  }
+
+  test('limits the replies that the formula would allow', () => {
+    const { socket } = unreadReplies(350 * MiB);
+    expect(socket.closing).toBe(false);
+    expect(socket.bufferedBytes).toBeGreaterThan(60 * MiB);
+    expect(socket.bufferedBytes).toBeLessThan(70 * MiB);
+  });
+
+  test('closes their client near the limit, but not for garbage', () => {
+    const { node, process, socket } = unreadReplies(300 * MiB);
+    process.garbageBytes = 90 * MiB;
+    node.clock.pass(3 * TICK_MS);
+    expect([socket.closing, process.garbageBytes]).toEqual([false, 0]);
+    process.otherBytes += 90 * MiB;
+    node.clock.pass(3 * TICK_MS);
+    expect(socket.closing).toBe(true);
+  });
+});
+
+describe("the connections' own memory", () => {
+  /** The ceiling is 15 MiB, and its margin 8 MiB. */
+  const connect = (node: ManualNode, bytes: number): ManualSocket[] =>
+    Array.from({ length: bytes / (8 * KiB) }, () => node.connect());
+
+  test('lowers the ceiling beyond its margin, until the connections end', () => {
+    const node = ManualNode.leader(...LIMIT);
+    const sockets = connect(node, 16 * MiB);
+    grow(node, 6);
+    pass(node, [], TICK_MS);
+    const write = `SET k ${text(2 * MiB)}`;
+    expect(ask(node, write)).toMatch(/^-OOM .* lowered by fragmentation or connections/);
+    for (const socket of sockets) socket.destroy();
+    pass(node, [], 1000);
+    expect(ask(node, write)).toBe('+OK\r\n');
+  });
+
+  test('makes a full node refuse further clients', () => {
+    const node = ManualNode.leader(...LIMIT);
+    grow(node, 12);
+    const sockets = connect(node, 12 * MiB);
+    const refused = sockets.filter(({ closing }) => closing);
+    expect(sockets.length - refused.length).toBeGreaterThan(1024);
+    expect(refused.at(-1)?.take()).toBe('-ERR max number of clients reached\r\n');
   });
 });

@@ -28,7 +28,18 @@ import { ChangeRecorder } from './recorder.ts';
 
 type Host = Pick<
   ServerHost,
-  'blocked' | 'effects' | 'engine' | 'flush' | 'group' | 'log' | 'monotonicMs' | 'options' | 'questions' | 'table'
+  | 'blocked'
+  | 'ceiling'
+  | 'clientMemory'
+  | 'effects'
+  | 'engine'
+  | 'flush'
+  | 'group'
+  | 'log'
+  | 'monotonicMs'
+  | 'options'
+  | 'questions'
+  | 'table'
 >;
 
 /** Topic by which a node tells the others how many milliseconds ago it had a consumer. */
@@ -181,7 +192,12 @@ export class ChangeStream implements ChangesApi {
     if (!machine.bootstrapped || this.recorder?.keyspace === machine.keyspace) return;
     this.#stop();
     const { config } = this.#server.options;
-    const buffer = new ChangeBuffer(machine.place, machine.timeMs, () => config.values['changes-buffer-bytes']);
+    const { ceiling } = this.#server;
+    const { budget } = this.#server.clientMemory;
+    // Any client can start the buffer, so it takes only memory that the data leave free.
+    const bytesMax = (): number =>
+      Math.min(config.values['changes-buffer-bytes'], ceiling.ownBytes === 0 ? Infinity : budget.limitBytes / 2);
+    const buffer = new ChangeBuffer(machine.place, machine.timeMs, bytesMax);
     this.recorder = new ChangeRecorder(machine, buffer, this.failed);
     this.#server.effects.add(this.recorder, machine.keyspace);
   }

@@ -14,6 +14,7 @@ export function start(server: ServerHost): Service {
     peersMet: () => feed.peersMet(),
     beforeFlush: () => feed.serve(),
     tick: (nowMs) => feed.cron(nowMs),
+    bufferBytes: () => feed.bufferBytes,
     info: [{ section: 'stats', fields: () => [['changes_buffer_bytes', feed.bufferBytes]] }],
   };
 }

@@ -30,6 +30,7 @@ export function start(server: ServerHost): Service {
     stop: () => standbyServer.stop(),
     ownAlerts: () => standbyServer.ownAlerts(),
     whyNotReady: () => (clusterRole.isCopying ? 'this cluster is loading a copy of its primary' : undefined),
+    bufferBytes: () => source.backlogBytes,
     info: [
       {
         section: 'following',

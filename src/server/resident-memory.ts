@@ -1,0 +1,51 @@
+// Compares the process's real resident size with the memory limit. The formula (memory-needs.ts) knows neither the
+// heaps' present size, nor the threads that replay the log, nor what malloc keeps of dead buffers. Replies can use
+// that kept memory again, but the data cannot, so it is given back to the system.
+import { MiB } from '../base/limits.ts';
+import { SMALL_LIMIT_BYTES, UNDER_LOAD } from '../base/memory-needs.ts';
+
+/** Growth of the memory without a known owner that is worth a release. */
+const GROWTH_BYTES_MIN = 16 * MiB;
+/** Least time between two releases. Each stops the thread for some tens of milliseconds. */
+const REST_MS = 250;
+/** Share of a large limit that must be taken before a release is worth that stop. */
+const NEAR_SHARE = 3 / 4;
+
+export interface ProcessMemory {
+  residentBytes(): number;
+  /** Collects the garbage, and gives the freed memory back to the system. */
+  release(): void;
+}
+
+export class ResidentMemory {
+  readonly #process: ProcessMemory | undefined;
+  /** Memory that the process could still take at the last look; Infinity without a limit. */
+  spareBytes = Infinity;
+  /** Memory that was probably garbage at the last look. `spareBytes` counts it as taken. */
+  garbageBytes = 0;
+  /** Least memory without a known owner since the last release. */
+  #leastOtherBytes = UNDER_LOAD.nodeBytes;
+  #releasedMs = -Infinity;
+
+  constructor(process: ProcessMemory | undefined) {
+    this.#process = process;
+  }
+
+  /** `limitBytes`: most that the process may take. `knownBytes`: memory of the data, the buffers and the connections. */
+  look(limitBytes: number, knownBytes: number, nowMs: number): void {
+    if (this.#process === undefined || limitBytes === Infinity) {
+      this.spareBytes = Infinity;
+      return;
+    }
+    const residentBytes = this.#process.residentBytes();
+    const otherBytes = Math.max(residentBytes - knownBytes, UNDER_LOAD.nodeBytes - GROWTH_BYTES_MIN);
+    this.#leastOtherBytes = Math.min(this.#leastOtherBytes, otherBytes);
+    this.spareBytes = limitBytes - residentBytes;
+    this.garbageBytes = otherBytes - this.#leastOtherBytes;
+    const isNear = limitBytes < SMALL_LIMIT_BYTES || residentBytes > NEAR_SHARE * limitBytes;
+    if (!isNear || this.garbageBytes < GROWTH_BYTES_MIN || nowMs - this.#releasedMs < REST_MS) return;
+    this.#process.release();
+    this.#releasedMs = nowMs;
+    this.#leastOtherBytes = otherBytes;
+  }
+}
