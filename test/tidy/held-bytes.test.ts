@@ -27,6 +27,7 @@ const EXEMPT: Record<string, string> = {
   'server/links/key-copy.ts': 'frames are packed into a page once they fill one',
   'server/pubsub/tracking.ts': 'the limit adds KEY_BYTES for each key',
   'server/replicas/stream.ts': 'the frames of one record, whose work is bounded',
+  'server/sessions/blocked-reads.ts': 'the waiting reads also have a limit of keys',
   'server/sessions/unclaimed-pops.ts': 'a record also has a limit of elements',
   'snapshots/live/writer.ts': 'large chunks',
   'store/rdb/pinned-key.ts': 'large chunks',

@@ -55,7 +55,7 @@ export const SLOTS = 1 << 17;
 /** Words of `taken` with tcp-keepalive, and with the thread's part of the connections' budget in KiB. */
 export const KEEP_ALIVE_AT = SLOTS;
 export const BUDGET_AT = SLOTS + 1;
-export const TAKEN_WORDS = SLOTS + 2;
+export const TAKEN_LENGTH = SLOTS + 2;
 
 /**
  * Returns the number by which frames name a new connection. It is an int32, and wraps after ten days at 5,000

@@ -20,7 +20,7 @@ import {
   nextConnectionNumber,
   Order,
   SLOTS,
-  TAKEN_WORDS,
+  TAKEN_LENGTH,
   type SocketFacts,
   type IoThreadData,
 } from './io-frames.ts';
@@ -153,7 +153,7 @@ class Thread {
     const shared = {
       events: createRing(EVENT_BYTES),
       orders: createRing(ORDER_BYTES),
-      taken: new SharedArrayBuffer(4 * TAKEN_WORDS),
+      taken: new SharedArrayBuffer(4 * TAKEN_LENGTH),
     };
     let worker: Worker | undefined;
     const pipe = await HandleSender.open((handles) => {
