@@ -140,6 +140,12 @@ export class ReplyWriter implements Reply {
     return taken;
   }
 
+  /** Frees all pending bytes at once. No reply may be half written. */
+  discard(): void {
+    this.truncate(this.#takes * POSITION_INDEX * POSITION_OFFSET);
+    this.take();
+  }
+
   sendTo(socket: ReplySocket): void {
     if (this.#full.length > 0 || this.#at > REPLY_CHUNK_BYTES_MAX) {
       const buffers = this.take();

@@ -379,6 +379,8 @@ export interface ServerHost extends ServerApi {
     readonly waiting: number;
     count(session: SessionView, inputBytes: number): void;
     isOutputFull(session: SessionView, bytes: number): boolean;
+    isOverrun(session: SessionView): boolean;
+    closesForReplies(session: SessionView): boolean;
     grew(bytes: number): void;
     closesForOutput(session: SessionView, gathering?: number): boolean;
   };

@@ -6,8 +6,8 @@ import { SMALL_LIMIT_BYTES, UNDER_LOAD } from '../base/memory-needs.ts';
 
 /** Growth of the memory without a known owner that is worth a release. */
 const GROWTH_BYTES_MIN = 16 * MiB;
-/** Least time between two releases. Each stops the thread for some tens of milliseconds. */
-const REST_MS = 250;
+/** Rest after a release, as a multiple of the time for which it has stopped the thread. */
+const REST_FACTOR = 8;
 /** Share of a large limit that must be taken before a release is worth that stop. */
 const NEAR_SHARE = 3 / 4;
 
@@ -19,20 +19,22 @@ export interface ProcessMemory {
 
 export class ResidentMemory {
   readonly #process: ProcessMemory | undefined;
+  readonly #monotonicMs: () => number;
   /** Memory that the process could still take at the last look; Infinity without a limit. */
   spareBytes = Infinity;
   /** Memory that was probably garbage at the last look. `spareBytes` counts it as taken. */
   garbageBytes = 0;
   /** Least memory without a known owner since the last release. */
   #leastOtherBytes = UNDER_LOAD.nodeBytes;
-  #releasedMs = -Infinity;
+  #restsUntilMs = -Infinity;
 
-  constructor(process: ProcessMemory | undefined) {
+  constructor(process: ProcessMemory | undefined, monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs;
     this.#process = process;
   }
 
   /** `limitBytes`: most that the process may take. `knownBytes`: memory of the data, the buffers and the connections. */
-  look(limitBytes: number, knownBytes: number, nowMs: number): void {
+  look(limitBytes: number, knownBytes: number): void {
     if (this.#process === undefined || limitBytes === Infinity) {
       this.spareBytes = Infinity;
       return;
@@ -43,9 +45,10 @@ export class ResidentMemory {
     this.spareBytes = limitBytes - residentBytes;
     this.garbageBytes = otherBytes - this.#leastOtherBytes;
     const isNear = limitBytes < SMALL_LIMIT_BYTES || residentBytes > NEAR_SHARE * limitBytes;
-    if (!isNear || this.garbageBytes < GROWTH_BYTES_MIN || nowMs - this.#releasedMs < REST_MS) return;
+    const beganMs = this.#monotonicMs();
+    if (!isNear || this.garbageBytes < GROWTH_BYTES_MIN || beganMs < this.#restsUntilMs) return;
     this.#process.release();
-    this.#releasedMs = nowMs;
+    this.#restsUntilMs = beganMs + (1 + REST_FACTOR) * (this.#monotonicMs() - beganMs);
     this.#leastOtherBytes = otherBytes;
   }
 }

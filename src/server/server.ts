@@ -95,7 +95,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly options: ServerOptions;
   readonly table: CommandTable;
   readonly stats = new Stats();
-  readonly replyPool = new ReplyPool(() => this.clientMemory.replyBytesMax);
+  readonly replyPool = new ReplyPool(() => this.clientMemory.nextReplyBytesMax);
   readonly log: Logger;
   readonly sessions = new SessionMap();
   readonly #versionNews = new VersionNews(this);

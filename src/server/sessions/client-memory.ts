@@ -56,6 +56,8 @@ const SPARE_BYTES_MIN = 24 * MiB;
 /** Growth of the data that renews the budget before the next cron. */
 const DATA_GROWTH_BYTES = 16 * MiB;
 
+const BUDGET_NAME = 'the budget of connections';
+
 /** State of a connection at its last progress. */
 interface Progress {
   inputBytes: number;
@@ -88,7 +90,7 @@ export class ClientMemory {
   constructor(server: Host, machineBytes: number) {
     this.#server = server;
     this.#machineBytes = machineBytes;
-    this.#resident = new ResidentMemory(server.options.processMemory);
+    this.#resident = new ResidentMemory(server.options.processMemory, () => server.monotonicMs());
   }
 
   entered(session: SessionView): void {
@@ -124,7 +126,7 @@ export class ClientMemory {
     this.#dataBytes = ceiling.residentBytes;
     const resident = this.#resident;
     const knownBytes = this.#dataBytes + takenBytes + budget.usedBytes + this.#keptBytes;
-    resident.look(ceiling.processBytesMax, knownBytes, this.#server.monotonicMs());
+    resident.look(ceiling.processBytesMax, knownBytes);
     // The formula reserves this much however full the node is.
     const leastBytes = ceiling.budgetBytes(Infinity) ?? 0;
     const possibleBytes = budget.outputBytes + resident.spareBytes;
@@ -143,7 +145,7 @@ export class ClientMemory {
   #renewAndEnforce(): void {
     const { budget } = this;
     this.renew();
-    if (budget.outputBytes + this.#keptBytes > this.roomBytes) this.#evictBeyondRoom();
+    if (this.#replyRoomBytes < 0) this.#evictBeyondRoom();
     const { favoured } = budget;
     // The next run over that input refuses its command.
     if (favoured !== undefined && favoured.reservedBytes > budget.limitBytes) favoured.wake();
@@ -211,6 +213,25 @@ export class ClientMemory {
       'closing a client that exceeded client-output-buffer-limit',
     );
     session.close();
+    return true;
+  }
+
+  /** Returns whether a connection has piled up so many replies within one apply that it may make no more. */
+  isOverrun(session: SessionView): boolean {
+    if (session.unsentBytes + session.socket.bufferedBytes > this.replyBytesMax) return true;
+    // Reads get errors before the room is gone, so that the writes between them keep their connection.
+    return this.#replyRoomBytes < EXCESS_BYTES_MIN / 4;
+  }
+
+  /**
+   * Closes the session and returns true if the reply of its write has taken the last room. Apply cannot wait, and a
+   * whole entry is applied before any reply leaves.
+   */
+  closesForReplies(session: SessionView): boolean {
+    this.count(session, session.holding.inputBytes);
+    if (this.#replyRoomBytes >= 0 || session.noEvict || session.closing) return false;
+    this.#closeAsLargest(session, session.holding.outputBytes, this.roomBytes, BUDGET_NAME);
+    this.#forget(session);
     return true;
   }
 
@@ -331,7 +352,20 @@ export class ClientMemory {
     return Math.min(bytes, this.#residentRoomBytes);
   }
 
-  /** Returns the length above which a reply is refused while it is written. */
+  get #replyRoomBytes(): number {
+    return this.roomBytes - this.budget.outputBytes - this.#keptBytes;
+  }
+
+  /** Length above which the next reply is refused while it is written. Unsent replies may have taken its memory. */
+  get nextReplyBytesMax(): number {
+    const freeBytes = this.#residentRoomBytes - this.budget.outputBytes - this.#keptBytes;
+    return Math.min(
+      this.replyBytesMax,
+      Math.max(this.#server.ceiling.replyBytesBeside(Infinity), Math.floor(freeBytes)),
+    );
+  }
+
+  /** Length of the longest reply. */
   get replyBytesMax(): number {
     return Math.min(Math.max(this.bytesMax, REPLY_BYTES_MIN), REPLY_BYTES_MAX, this.#server.ceiling.ownReplyBytes);
   }
@@ -339,7 +373,7 @@ export class ClientMemory {
   #evictBeyondRoom(): void {
     const bytesOf = (session: SessionView): number =>
       session.unsentBytes + session.socket.bufferedBytes + keptBytesOf(session, this.#server);
-    this.#evict(this.roomBytes, bytesOf, 'the budget of connections');
+    this.#evict(this.roomBytes, bytesOf, BUDGET_NAME);
   }
 
   /** Closes the clients that use most memory, as Redis does, until the limit holds. */
@@ -352,13 +386,17 @@ export class ClientMemory {
       if (total <= bytesMax) return;
       const bytes = bytesOf(session);
       total -= bytes;
-      this.#server.stats.evictedClients++;
-      this.#server.log.warn(
-        { client: session.socket.remoteAddr, id: session.clientId, bytes, bytesMax },
-        `closing the client that uses most memory: all clients together exceeded ${limitName}`,
-      );
-      session.close();
+      this.#closeAsLargest(session, bytes, bytesMax, limitName);
     }
+  }
+
+  #closeAsLargest(session: SessionView, bytes: number, bytesMax: number, limitName: string): void {
+    this.#server.stats.evictedClients++;
+    this.#server.log.warn(
+      { client: session.socket.remoteAddr, id: session.clientId, bytes, bytesMax },
+      `closing the client that uses most memory: all clients together exceeded ${limitName}`,
+    );
+    session.close();
   }
 }
 

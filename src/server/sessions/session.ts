@@ -23,6 +23,7 @@ import type { CommandSpec } from '../../commands/spec.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { CommandSource } from '../../resp/decoder.ts';
 import { NullReply } from '../../resp/null-reply.ts';
+import { REPLY_CHUNK_BYTES_MAX } from '../../resp/reply-pool.ts';
 import { type ReplySocket, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerHost } from '../host.ts';
@@ -193,7 +194,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
   }
 
   get isOutputOverrun(): boolean {
-    return this.unsentBytes + this.socket.bufferedBytes > this.#server.clientMemory.replyBytesMax;
+    return this.#server.clientMemory.isOverrun(this);
   }
 
   awaitRoom(): void {
@@ -250,6 +251,8 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.runner.watchedExec?.replyEnds(this.writer, sequence);
     if (!this.order.end(sequence)) return;
     this.inExec = false;
+    if (this.writer.pendingBytes > REPLY_CHUNK_BYTES_MAX && this.#server.clientMemory.closesForReplies(this))
+      this.writer.discard();
     this.progressed();
   }
 

@@ -316,6 +316,11 @@ describe('the resident size of the process', () => {
     expect(socket.bufferedBytes).toBeLessThan(70 * MiB);
   });
 
+  test('limits the next reply to what unsent ones leave', () => {
+    const { node } = unreadReplies(300 * MiB);
+    expect(ask(node, `MGET${' grown:0'.repeat(150)}`)).toMatch(/^-ERR a reply is longer than 7\d{7} bytes/);
+  });
+
   test('closes their client near the limit, but not for garbage', () => {
     const { node, process, socket } = unreadReplies(300 * MiB);
     process.garbageBytes = 90 * MiB;

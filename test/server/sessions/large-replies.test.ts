@@ -175,3 +175,41 @@ test('reads between writes that are far larger than forecast get an error, and t
   expect(client.take().endsWith(`-${Errors.unreadReplies}\r\n:10\r\n`)).toBe(true);
   expect(client.closing).toBe(false);
 });
+
+describe('replies that no forecast has seen stay within the room for all clients, also in one entry', () => {
+  const ROOM_BYTES = 44 * MiB;
+
+  /** Sends the commands from ten clients. Returns these, and the most that the node has held for them. */
+  function run(commands: readonly Command[]): { clients: ManualSocket[]; peakBytes: number } {
+    const node = nodeWith('leader');
+    vi.spyOn(node.server.clientMemory, 'roomBytes', 'get').mockReturnValue(ROOM_BYTES);
+    const endReply = node.server.endReply.bind(node.server);
+    let peakBytes = 0;
+    vi.spyOn(node.server, 'endReply').mockImplementation((session, sequence) => {
+      endReply(session, sequence);
+      const bytes = node.server.sessions.values().reduce((sum, { writer }) => sum + writer.pendingBytes, 0);
+      peakBytes = Math.max(peakBytes, bytes);
+    });
+    onTestFinished(() => void vi.restoreAllMocks());
+    const clients = Array.from({ length: 10 }, () => node.connect());
+    for (const client of clients) client.sendBytes(...commands.map(resp));
+    settle(node);
+    return { clients, peakBytes };
+  }
+
+  const GROWS = ['SETRANGE', 'big', String(MiB - 1), 'v'];
+
+  test('reads get errors', () => {
+    const { clients, peakBytes } = run([GROWS, ...repeated(10, GET, SET)]);
+    expect(peakBytes).toBeLessThan(ROOM_BYTES);
+    expect(clients.filter(({ closing }) => closing)).toEqual([]);
+    expect(clients.map((client) => client.take()).join('')).toContain(Errors.unreadReplies);
+  });
+
+  test('writes lose their connections', () => {
+    const { clients, peakBytes } = run([GROWS, ...repeated(10, ['GETEX', 'big', 'EX', '1000'])]);
+    expect(peakBytes).toBeLessThan(ROOM_BYTES);
+    expect(clients[0]!.take().length).toBeGreaterThan(10 * MiB);
+    expect(clients.at(-1)!.closing).toBe(true);
+  });
+});
