@@ -110,6 +110,12 @@ test('short replies about a large key share an entry, once one was seen', () => 
   expect(node.commitAll()).toEqual([30]);
 });
 
+test('a write that replies with a number costs no forecast', () => {
+  const node = nodeWith('leader', ['HSET', 'hash', 'f', VALUE]);
+  node.connect().send('HINCRBY hash n 1');
+  expect(node.server.forecasts.expectedBytes).toBe(0);
+});
+
 describe('many connections with a large reply each', () => {
   const CONNECTIONS = 40;
   const GETEX = ['GETEX', 'big', 'EX', '1000'];
@@ -182,6 +188,8 @@ describe('replies that no forecast has seen stay within the room for all clients
   /** Sends the commands from ten clients. Returns these, and the most that the node has held for them. */
   function run(commands: readonly Command[]): { clients: ManualSocket[]; peakBytes: number } {
     const node = nodeWith('leader');
+    vi.spyOn(node.server.ceiling, 'budgetBytes').mockReturnValue(12 * MiB);
+    node.server.clientMemory.renew();
     vi.spyOn(node.server.clientMemory, 'roomBytes', 'get').mockReturnValue(ROOM_BYTES);
     const endReply = node.server.endReply.bind(node.server);
     let peakBytes = 0;
@@ -202,7 +210,7 @@ describe('replies that no forecast has seen stay within the room for all clients
   test('reads get errors', () => {
     const { clients, peakBytes } = run([GROWS, ...repeated(10, GET, SET)]);
     expect(peakBytes).toBeLessThan(ROOM_BYTES);
-    expect(clients.filter(({ closing }) => closing)).toEqual([]);
+    expect(clients.map(({ closing }) => closing)).not.toContain(true);
     expect(clients.map((client) => client.take()).join('')).toContain(Errors.unreadReplies);
   });
 
