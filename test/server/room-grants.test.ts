@@ -1,4 +1,5 @@
 // What writes make meets the memory ceiling and maxmemory: the leader's grants, and held, retried and refused writes.
+// Tier: ci
 import { afterEach, describe, expect, test } from 'vitest';
 import { entryRecordCount, entryTerm, entryTimeMs } from '../../src/base/entry.ts';
 import { MiB } from '../../src/base/limits.ts';

@@ -1,4 +1,5 @@
 // Runs the simulation at a low memory ceiling, where apply holds and refuses writes, and their nodes log them again.
+// Tier: ci
 import { expect, test } from 'vitest';
 import { freshSeed } from '../lib/seeds.ts';
 import { mustHold, simulation } from './must-hold.ts';

@@ -3,8 +3,13 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { slotOfName } from '../../../src/commands/cluster/slots.ts';
+import { CEILING } from '../../../src/commands/growth/room.ts';
 import { KeyFileWriter } from '../../../src/features/shards/machine/key-file.ts';
+import { ManualShards } from '../../features/slots/manual-shards.ts';
+import { pair } from '../../features/standby/regions.ts';
 import { freshSeed } from '../../lib/seeds.ts';
+import type { ManualNode } from '../../server/manual-node.ts';
 import { resp } from '../../snapshots/log-model.ts';
 import { GaugedMachines } from './gauged-machines.ts';
 import { PAYLOADS, sizeFor, VALUES } from './values.ts';
@@ -38,6 +43,35 @@ test('the bound of a file of keys covers their memory', () => {
     const [boundBytes] = target.measure([...RECEIVE, 'KEYS', 1, 'deleted', ...chunks]);
     const [carriedBytes] = target.measure([...RECEIVE, 'IDS', 1, 'deleted', ...chunks]);
     expect(boundBytes - carriedBytes, `seed ${seed}: ${name}`).toBeGreaterThanOrEqual(db.keyBytes);
+  }
+});
+
+test('a slot move and a standby count at least what their steps make', async () => {
+  const seed = freshSeed();
+  const random = new Prng(seed);
+  const calls = Object.entries(VALUES).flatMap(([name, build]) => build(`{b}${name}`, sizeFor(random, 32 * KiB)));
+  /** Returns the memory that no bound has counted. The limit is so high that no new grant resets the count. */
+  const uncounted = ({ machine }: ManualNode): number =>
+    machine.keyspace.usedBytes - machine.room.accountOf(CEILING)!.spentBytes;
+
+  const shards = new ManualShards({ from: '0-8191', to: '8192-16383' });
+  const { regions, a, b } = await pair();
+  shards.ask('to', 'CONFIG SET memory-limit 64gb');
+  b.ask('CONFIG SET memory-limit 64gb');
+  shards.runUntil(() => shards.node('to').machine.room.isLimited);
+  await regions.until('a grant', () => b.node.machine.room.isLimited);
+  const receivers = [shards.node('to'), b.node];
+  const before = receivers.map(uncounted);
+  for (const call of calls) {
+    shards.ask('from', call);
+    a.ask(call);
+  }
+  shards.ask('from', `HOLDFAST MOVESLOTS to ${slotOfName('b')}`);
+  shards.runToEnd();
+  await regions.caughtUp(b, a);
+  for (const [i, node] of receivers.entries()) {
+    expect(node.machine.keyspace.database(0).size, `seed ${seed}`).toBeGreaterThanOrEqual(Object.keys(VALUES).length);
+    expect(uncounted(node), `seed ${seed}`).toBeLessThan(before[i]! + 64 * KiB);
   }
 });
 
