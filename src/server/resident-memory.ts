@@ -2,14 +2,15 @@
 // heaps' present size, nor the threads that replay the log, nor what malloc keeps of dead buffers. Replies can use
 // that kept memory again, but the data cannot, so it is given back to the system.
 import { MiB } from '../base/limits.ts';
-import { SMALL_LIMIT_BYTES, UNDER_LOAD } from '../base/memory-needs.ts';
+import { UNDER_LOAD } from '../base/memory-needs.ts';
 
 /** Growth of the memory without a known owner that is worth a release. */
 const GROWTH_BYTES_MIN = 16 * MiB;
 /** Rest after a release, as a multiple of the time for which it has stopped the thread. */
 const REST_FACTOR = 8;
-/** Share of a large limit that must be taken before a release is worth that stop. */
-const NEAR_SHARE = 3 / 4;
+/** A release is worth that stop only with less memory to spare, or if it may free this share of the limit. */
+const NEAR_BYTES = 128 * MiB;
+const GARBAGE_SHARE = 1 / 16;
 
 export interface ProcessMemory {
   residentBytes(): number;
@@ -33,7 +34,7 @@ export class ResidentMemory {
     this.#process = process;
   }
 
-  /** `limitBytes`: most that the process may take. `knownBytes`: memory of the data, the buffers and the connections. */
+  /** `limitBytes`: most that the process may take. `knownBytes`: memory of data, holes, buffers and connections. */
   look(limitBytes: number, knownBytes: number): void {
     if (this.#process === undefined || limitBytes === Infinity) {
       this.spareBytes = Infinity;
@@ -44,9 +45,9 @@ export class ResidentMemory {
     this.#leastOtherBytes = Math.min(this.#leastOtherBytes, otherBytes);
     this.spareBytes = limitBytes - residentBytes;
     this.garbageBytes = otherBytes - this.#leastOtherBytes;
-    const isNear = limitBytes < SMALL_LIMIT_BYTES || residentBytes > NEAR_SHARE * limitBytes;
+    const isWorth = this.spareBytes < NEAR_BYTES || this.garbageBytes > GARBAGE_SHARE * limitBytes;
     const beganMs = this.#monotonicMs();
-    if (!isNear || this.garbageBytes < GROWTH_BYTES_MIN || beganMs < this.#restsUntilMs) return;
+    if (!isWorth || this.garbageBytes < GROWTH_BYTES_MIN || beganMs < this.#restsUntilMs) return;
     this.#process.release();
     this.#restsUntilMs = beganMs + (1 + REST_FACTOR) * (this.#monotonicMs() - beganMs);
     this.#leastOtherBytes = otherBytes;

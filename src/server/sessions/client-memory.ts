@@ -22,6 +22,7 @@ type Host = Pick<
   ServerHost,
   | 'blocked'
   | 'ceiling'
+  | 'engine'
   | 'isOverOutputLimit'
   | 'log'
   | 'monotonicMs'
@@ -125,7 +126,9 @@ export class ClientMemory {
     budget.resize(ceiling.budgetBytes(takenBytes) ?? Math.max(this.bytesMax, REPLY_BYTES_MIN), sessions.size);
     this.#dataBytes = ceiling.residentBytes;
     const resident = this.#resident;
-    const knownBytes = this.#dataBytes + takenBytes + budget.usedBytes + this.#keptBytes;
+    const { machine } = this.#server.engine;
+    const holeBytes = machine.bootstrapped ? machine.keyspace.holeBytes + ceiling.room.derivedHoleBytes : 0;
+    const knownBytes = this.#dataBytes + holeBytes + takenBytes + budget.usedBytes + this.#keptBytes;
     resident.look(ceiling.processBytesMax, knownBytes);
     // The formula reserves this much however full the node is.
     const leastBytes = ceiling.budgetBytes(Infinity) ?? 0;
