@@ -55,8 +55,6 @@ class Watched {
   readonly #root = tempDir();
   readonly #recordings = path.join(this.#root, 'recordings');
   readonly #started: HoldfastProcess[] = [];
-  /** Ids of the processes that are no nodes, and reach those only as a client does. */
-  readonly launchers = new Set<number>();
 
   constructor(context: TestContext) {
     needs(context, 'procfs');
@@ -118,8 +116,7 @@ class Watched {
       shown.push([`title of ${who}`, this.#titleOf(pid)]);
       // The first command line of a process that the test has started is the operator's own.
       if (!this.#started.some((each) => each.pid === pid)) shown.push([`command line of ${who}`, args]);
-      if (!this.launchers.has(pid))
-        shown.push([`traffic of ${who}`, bytesOf(path.join(this.#recordings, `${pid}.traffic`))]);
+      shown.push([`traffic of ${who}`, bytesOf(path.join(this.#recordings, `${pid}.traffic`))]);
     }
     return shown;
   }
@@ -212,7 +209,6 @@ const directivesOf = ({ directives, password, tlsPort }: Order): Directives => (
 async function local(order: Order): Promise<void> {
   const { watched, dir, shards, nodes, port } = order;
   const launcher = watched.run(['local', ...flagsOf({ dir, shards, nodes, port, ...directivesOf(order) })]);
-  watched.launchers.add(launcher.pid);
   await launcher.says(/ready\./, { timeoutMs: START_MS_MAX });
 }
 
@@ -224,7 +220,6 @@ async function embedded(order: Order): Promise<void> {
     console.log('ready.');
     setInterval(() => {}, 60_000);`;
   const launcher = watched.run([], { main: watched.file(program, '.mjs') });
-  watched.launchers.add(launcher.pid);
   await launcher.says(/ready\./, { timeoutMs: START_MS_MAX });
 }
 

@@ -2,10 +2,11 @@
 // its own, and their ports lie in one row.
 import path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { clusterSecretsOf } from '../../../base/cluster-secrets.ts';
 import { OperationalError } from '../../../base/errors.ts';
 import { shareOfSlots, slotRangesText } from '../../../base/slot-ranges.ts';
 import { type ClusterPlan, holdsNodes, type NodePlan, planNodes, SECRET_FILE } from '../../../cli/embedded/nodes.ts';
-import { RespClient } from '../../../client/resp-client.ts';
+import { openLink } from '../../../client/link.ts';
 import { filesWithoutEnvironment } from '../../../node/config-files.ts';
 import { loadConfig } from '../../../node/load-config.ts';
 import { ownClientAddress } from '../../../node/snapshotter/members.ts';
@@ -80,10 +81,15 @@ export function planShards(all: ClusterPlan, shards: number, seedPort: number): 
 export async function untilShardsMeet(plans: readonly NodePlan[]): Promise<void> {
   const untilMs = performance.now() + MEETING_MS_MAX;
   for (const { args } of plans.filter(({ hasData }) => hasData)) {
-    const address = ownClientAddress(loadConfig(filesWithoutEnvironment, undefined, args).values);
+    const { values } = loadConfig(filesWithoutEnvironment, undefined, args);
+    const ask = async (): Promise<string> => {
+      const options = { secrets: clusterSecretsOf(values), msMax: MEETING_MS_MAX };
+      using client = (await openLink(ownClientAddress(values), options)).client;
+      client.limitSilence(MEETING_MS_MAX);
+      return await client.askText('CLUSTER', 'INFO');
+    };
     // A node that refuses this login can't be asked; its own log says if it finds no other shard.
-    const ask = (): Promise<string | undefined> =>
-      RespClient.during(address, MEETING_MS_MAX, (client) => client.askText('CLUSTER', 'INFO')).catch(() => undefined);
-    while (performance.now() < untilMs && (await ask())?.includes('cluster_state:fail') === true) await pause(POLL_MS);
+    while (performance.now() < untilMs && (await ask().catch(() => '')).includes('cluster_state:fail'))
+      await pause(POLL_MS);
   }
 }
