@@ -1,7 +1,7 @@
 // Bounds on what the indexes add for a write, as if every token of it were a new term. They follow from the definitions
 // alone, since the contents of an index differ between nodes.
 //
-// Two things are left to each node, which judges its indexes by the ceiling while they grow (server/indexes.ts): the fill
+// Two things are left to each node, which judges its indexes by the limits while they grow (server/indexes.ts): the fill
 // of a new index, whose size only the fill can tell; and the pages that an index takes ahead for many documents.
 import { ByteWriter, compareWithText } from '../../../base/byte-writer.ts';
 import type { Definitions, IndexBounds } from '../../../commands/definitions.ts';
