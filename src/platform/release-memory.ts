@@ -1,6 +1,5 @@
 // Gives freed memory back to the system. glibc's malloc keeps what dead buffers once took, unless it lies at the end of
 // its heap. Other allocators have no `malloc_trim`, and give memory back by themselves.
-import type * as Ffi from 'node:ffi';
 import { collectGarbage } from './collect-garbage.ts';
 
 /** Time in which V8 frees dead buffers after a collection, on another thread. */
@@ -13,7 +12,7 @@ function loadTrim(): () => void {
   const { emitWarning } = process as { emitWarning: typeof process.emitWarning };
   process.emitWarning = () => undefined;
   try {
-    const { dlopen } = process.getBuiltinModule('node:ffi') as typeof Ffi;
+    const { dlopen } = process.getBuiltinModule('node:ffi');
     const { functions } = dlopen(null, { malloc_trim: { arguments: ['u64'], return: 'i32' } });
     return () => void functions.malloc_trim(0n);
   } catch {

@@ -146,7 +146,7 @@ describe('a large command', () => {
     expect(metrics).toContain('\nholdfast_clients_budget_waiting 1\n');
   });
 
-  test('of another shard or a standby does not wait behind those of clients', () => {
+  test('does not wait behind those of clients if another shard or a standby sends it', () => {
     const node = ManualNode.leader(...LIMIT);
     const senders = [9, 9, 3].map((size) => new Sender(node, resp(['ECHO', text(size * MiB)])));
     [...node.server.sessions.values()].at(-1)!.account = LINK_USER;
