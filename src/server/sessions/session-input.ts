@@ -244,6 +244,15 @@ export class SessionInput {
     if (session.waitsForRoom && !session.closing && !session.isOutputFull) this.#postpone();
   }
 
+  /** Does what `balance` does, once replies have been sent. Most connections hold nothing then. */
+  sent(): void {
+    const session = this.#session;
+    const { inputBytes, reservedBytes, wantedBytes } = session.holding;
+    const isPlain = inputBytes + reservedBytes + wantedBytes + session.socket.bufferedBytes === 0;
+    if (isPlain && !this.#isSocketPaused && !session.waitsForRoom) this.#server.clientMemory.count(session, 0);
+    else this.balance();
+  }
+
   /** Number of commands that have run, less those that still wait for their EXEC. */
   get #doneCommands(): number {
     return this.#session.traffic.commands - this.#session.transaction.count;

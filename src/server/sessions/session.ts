@@ -444,7 +444,7 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
       this.writer.sendTo(this.#output);
       if (this.socket.bufferedBytes > 0) this.#server.clientMemory.grew(bytes);
       if (this.#server.clientMemory.closesForOutput(this)) return;
-      this.input.balance();
+      this.input.sent();
     } else if (this.replyMode !== 'on') this.input.balance();
     if ((this.order.late?.bytes ?? 0) > 0) return;
     // The state may be `closed` by now: these very replies can have the client evicted.

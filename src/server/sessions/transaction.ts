@@ -134,6 +134,7 @@ export class Transaction {
 
   /** Memory of the queue. The system backs the room of a large one only as it is written. */
   get memoryBytes(): number {
+    if (this.#queued === EMPTY) return 0;
     return Math.min(this.#queued.length, Math.max(this.bytes, MiB)) + SPEC_BYTES * this.#specs.length;
   }
 
