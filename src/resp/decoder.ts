@@ -35,6 +35,7 @@ const CARRY_BYTES_MIN = 1024;
 /** Size above which a carry is freed as soon as its command is done. */
 const CARRY_BYTES_KEPT = 1024;
 const EMPTY = new Uint8Array(0);
+const NO_OFFSETS = new Int32Array(0);
 /** Size from which a command that came in chunks becomes a log entry in the buffer that it came in. */
 export const LARGE_COMMAND_BYTES = 1 * MiB;
 /** Bytes before such a carry, where the log entry's header goes. */
@@ -137,8 +138,8 @@ export class RequestDecoder {
   /** Bytes of the current bulk still to come, including the two after it. */
   #bulkMissing = 0;
   /** Arguments read so far, as offsets into the carry. */
-  #starts = new Int32Array(0);
-  #ends = new Int32Array(0);
+  #starts = NO_OFFSETS;
+  #ends = NO_OFFSETS;
   #count = 0;
   /** True while the rest of a refused command is dropped. The carry then holds only the current line. */
   #isSkipping = false;
@@ -159,6 +160,8 @@ export class RequestDecoder {
 
   /** Bytes of memory held, for CLIENT LIST and INFO. */
   get memoryBytes(): number {
+    // Each run and each flush asks, and the length of a typed array is slow to read.
+    if (this.#carry === EMPTY && this.#starts === NO_OFFSETS && !this.#sourceIsOwn) return 0;
     return (
       Math.min(this.#carry.length, Math.max(this.#used, LARGE_COMMAND_BYTES)) +
       this.#starts.length * OFFSETS_BYTES +
@@ -183,8 +186,8 @@ export class RequestDecoder {
     this.#carry = line;
     this.#used = line.length;
     this.#lineStart = this.#count = 0;
-    this.#starts = new Int32Array(0);
-    this.#ends = new Int32Array(0);
+    this.#starts = NO_OFFSETS;
+    this.#ends = NO_OFFSETS;
     this.#isSkipping = true;
     return true;
   }
@@ -326,8 +329,8 @@ export class RequestDecoder {
     args.reset(this.#carry);
     if (this.#starts.length > CARRY_BYTES_KEPT / OFFSETS_BYTES) {
       args.take(this.#starts, this.#ends, this.#count);
-      this.#starts = new Int32Array(0);
-      this.#ends = new Int32Array(0);
+      this.#starts = NO_OFFSETS;
+      this.#ends = NO_OFFSETS;
     } else {
       args.reserve(this.#count);
       for (let i = 0; i < this.#count; i++) args.push(this.#starts[i]!, this.#ends[i]!);
