@@ -22,8 +22,11 @@ type Host = Pick<ServerHost, 'engine' | 'guard' | 'inputScheduler' | 'monotonicM
   readonly gates: Gates;
 };
 
-/** Size of the window: the time to apply its records, and its bytes. Everybody's next write and read waits behind it. */
-const WINDOW_MS = 50;
+/**
+ * Size of the window: the time to apply its records, and its bytes. Everybody's next write and read waits behind it, for
+ * several times as long, since apply is only a part of a write's cost. A long pipeline may be up to 16 ms ahead.
+ */
+const WINDOW_MS = 25;
 export const WINDOW_BYTES = 4 * MiB;
 /** Size of a turn. With thousands of writers, a longer turn would make each wait for seconds. */
 export const TURN_RECORDS = 32;

@@ -77,8 +77,8 @@ describe.each(['leader', 'follower'] as const)('on a %s', (role) => {
     const loaders = load(node, clients, writes, 1);
     const sessions = [...node.server.sessions.values()];
     const runs = (): number => sum(sessions.map(({ input }) => input.runs));
-    // The clock stands still in apply, so the window grows with each entry. At first it has 2,500 records.
-    expect(node.engine.backlog.underWay).toBeLessThan(clients + 3000);
+    // The clock stands still in apply, so the window grows with each entry. At first it has 1,250 records.
+    expect(node.engine.backlog.underWay).toBeLessThan(clients + 1500);
     const before = runs();
     commitNext(node);
     expect(runs() - before).toBeLessThan(clients / 4);
