@@ -18,8 +18,8 @@ const SCALE_BYTES = 3 * MiB;
 const [INPUT_BYTES, ROOM_BYTES] = [48 * MiB, 3 * SCALE_BYTES];
 /** Calls through each node, if they are short. Together they would make more than the limit leaves. */
 const [SHORT_CALLS, LONG_CALLS] = [50, 3];
-/** One case in so many runs. */
-const STRIDE = ONLY_TIER === undefined || ONLY_TIER === 'all' ? 1 : 16;
+/** One case in so many runs, once a write has been refused. */
+const STRIDE = ONLY_TIER === undefined || ONLY_TIER === 'all' ? 1 : 40;
 
 const textsOf = (call: Call): string[] => call.map((arg) => (typeof arg === 'string' ? arg : arg.toString('latin1')));
 
@@ -70,7 +70,7 @@ test(
 
     let [number, refusals, successes] = [seed, 0, 0];
     for (const { name, setup, call } of growingCases(new Prng(seed), SCALE_BYTES)) {
-      if (number++ % STRIDE !== 0) continue;
+      if (number++ % STRIDE !== 0 && refusals > 0) continue;
       const where = `${name}, case ${number - seed} of seed ${seed}`;
       await client.ask('FLUSHDB', 'SYNC');
       if (setup.length > 0) await client.pipeline(setup.map(textsOf));
