@@ -7,7 +7,7 @@ import { excessBytesOf } from '../../src/server/memory-ceiling.ts';
 import { type Call, growingCases } from '../commands/growth/growing-calls.ts';
 import { needs } from '../lib/needs.ts';
 import { freshSeed } from '../lib/seeds.ts';
-import { ONLY_TIER } from '../lib/tiers.ts';
+import { ASSERTS_DURATIONS, ONLY_TIER } from '../lib/tiers.ts';
 import { startCluster } from './lib/cluster.ts';
 import { statusBytes } from './lib/process-status.ts';
 import { ErrorReply } from './lib/resp.ts';
@@ -20,6 +20,8 @@ const [INPUT_BYTES, ROOM_BYTES] = [48 * MiB, 3 * SCALE_BYTES];
 const [SHORT_CALLS, LONG_CALLS] = [50, 3];
 /** One case in so many runs, once a write has been refused. */
 const STRIDE = ONLY_TIER === undefined || ONLY_TIER === 'all' ? 1 : 40;
+/** Errors that no case may cause. A busy machine may run out of patience, or lose its leader. */
+const FAULT = ASSERTS_DURATIONS ? /internal error|in time|^UNCERTAIN/ : /internal error/;
 
 const textsOf = (call: Call): string[] => call.map((arg) => (typeof arg === 'string' ? arg : arg.toString('latin1')));
 
@@ -78,7 +80,7 @@ test(
       const replies = (await Promise.all(clients.map((each, node) => each.pipeline(repeated(call, node))))).flat();
       const errors = replies.flatMap((reply) => (reply instanceof ErrorReply ? reply.text : []));
       expect(
-        errors.filter((text) => /internal error|in time|^UNCERTAIN/.test(text)),
+        errors.filter((text) => FAULT.test(text)),
         where,
       ).toEqual([]);
       refusals += errors.filter((text) => text.startsWith('OOM ')).length;
