@@ -15,7 +15,8 @@ const SHARD_SEEDS = [...(ONLY_TIER === 'ci' ? [] : [1, 2]), 3, 4, 5, 6];
 const STANDBY_SEEDS = 6;
 const JOBS_SEEDS = 3;
 const FOUNDING_SEEDS = 30;
-const DOCUMENTS_SEED = 1;
+/** Most seeds that a case of searches takes until it has seen all that it names. */
+const DOCUMENTS_SEEDS_MAX = 10;
 const TIER_SEEDS = 8;
 const OLD_COPY_SEEDS = 3;
 const WRAP_SEEDS = 3;
@@ -113,8 +114,11 @@ describe('the cluster in simulation', () => {
     ['shards', { shards: true }, ['slots with documents moved', 'searches merged', 'facets']],
     ['a primary and its standby', { standby: true }, ['switchovers']],
   ])('searches of %s equal a scan at one moment within the call', (_, layout, names) => {
-    const { counts } = mustHold({ seed: DOCUMENTS_SEED, documents: true, chaosMs: 800, ...layout });
-    for (const each of ['searches', ...names]) expect(counts[each], each).toBeGreaterThan(0);
+    const totals = newTotals();
+    const unseen = (): string[] => ['searches', ...names].filter((name) => !totals.counts[name]);
+    for (let seed = 1; seed <= DOCUMENTS_SEEDS_MAX && unseen().length > 0; seed++)
+      addTo(totals, mustHold({ seed, documents: true, chaosMs: 800, ...layout }));
+    expect(unseen()).toEqual([]);
   });
 
   test('nodes whose values are cold, on disks that fill up and fail, beside nodes without a tier', () => {
