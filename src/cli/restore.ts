@@ -5,6 +5,8 @@ import type { ConfigurationAt } from '../base/configuration.ts';
 import { OperationalError } from '../base/errors.ts';
 import type { Moment } from '../base/moment.ts';
 import type { Machine } from '../engine/machine/machine.ts';
+import { holdersOf, type Line, merged, storedIdsOf } from '../features/shards/machine/lines.ts';
+import { ownershipOf } from '../features/shards/machine/part.ts';
 import { membersIn } from '../node/cluster-layout.ts';
 import { knownLogins } from '../node/known-logins.ts';
 import { chooseStore, type StoreChoice } from '../node/store-options.ts';
@@ -127,6 +129,14 @@ const usersWish = ({ hasUsersOfMoment, password }: Order, values: StoreChoice['v
   timeText,
 });
 
+/** Returns the ids of the other shards' clusters. `roster`: lines from other shards, which the machine may lack. */
+function otherShards(machine: Machine, roster: readonly Line[] = []): string[] {
+  const { record } = ownershipOf(machine);
+  return holdersOf(merged(roster, record?.lines ?? []))
+    .filter(({ name }) => name !== record?.name)
+    .flatMap(storedIdsOf);
+}
+
 type Out = (text: string) => void;
 
 /** Returns undefined after a dry run. */
@@ -154,7 +164,10 @@ export async function ofBackup(
     clusterId,
     members,
     values,
-  }: Pick<StoreChoice, 'store' | 'openPlain' | 'clusterId' | 'members' | 'values'>,
+    roster,
+  }: Pick<StoreChoice, 'store' | 'openPlain' | 'clusterId' | 'members' | 'values'> & {
+    readonly roster?: readonly Line[];
+  },
   target: Moment,
   order: Order,
   progress: Progress,
@@ -170,7 +183,7 @@ export async function ofBackup(
     members: oldMembers(await restored.members(), members),
     later: await laterDecisions(
       restored.machine,
-      { store, openPlain, clusterId, catalog: restored.catalog() },
+      { store, openPlain, clusterId, catalog: restored.catalog(), shards: otherShards(restored.machine, roster) },
       usersWish(order, values),
       logger,
     ),
@@ -206,7 +219,7 @@ async function ofNode(
       members: oldMembers(await survived.members(), membersIn(node.identity)),
       later: await laterDecisions(
         survived.machine,
-        { ...node, clusterId, catalog: survived.catalog() },
+        { ...node, clusterId, catalog: survived.catalog(), shards: otherShards(survived.machine) },
         usersWish(order, node.values),
         logger,
       ),

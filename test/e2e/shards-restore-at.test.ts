@@ -124,6 +124,39 @@ test('a restore to the time just after a move has every key, although the clocks
   expect(await world.valuesOfCopies(KEYS)).toEqual(ALL_OLD);
 });
 
+test('a shard that was down gets the revocations of the others, by each way to restore it', async () => {
+  const world = await World.start();
+  const { dir, receiver, source, store } = world;
+  const listOf = async (node: TestNode): Promise<string> => JSON.stringify(await node.ask('ACL', 'LIST'));
+  for (const name of ['gone', 'changed', 'kept']) await source.ask('ACL', 'SETUSER', name, 'on', '>old', '+@all');
+  await until('the users', async () => (await listOf(receiver)) === (await listOf(source)));
+  const file = path.join(dir, 'backup.json');
+  await runHoldfast(['shards', 'backup', '--to', addressOf(source), '--out', file]);
+  const cluster = await infoOf(receiver, 'raft_cluster_id');
+  await receiver.kill9();
+  await source.ask('ACL', 'DELUSER', 'gone');
+  await source.ask('ACL', 'SETUSER', 'changed', 'resetpass', '>new');
+  await world.untilArchived(source);
+  await source.kill9();
+
+  for (const [i, args] of [
+    ['shards', 'restore', file, '--shard', 's2'],
+    ['restore', '--cluster', cluster, '--at', '-0s'],
+  ].entries()) {
+    const { output } = await runHoldfast([...args, '--store', store, '--dir', path.join(dir, `other${i}`)]);
+    expect(output).toMatch(/"user":"changed".*"restored":"off[^]*"user":"gone".*"restored":"no"/);
+  }
+  expect(await world.restore('latest')).toMatch(/^0 /);
+  const directives = ['--shard', 's2', '--cluster-secret', SHARD_SECRET];
+  const copy = await Cluster.make({ nodes: 1, nodeDir: () => path.join(world.restored, 's2', 'n1'), directives });
+  world.shards.clusters.push(copy);
+  await copy.initAndStart();
+  const logins = ['gone', 'changed', 'kept'].map((name) =>
+    copy.node(0).withClient((client) => client.send('AUTH', name, 'old')),
+  );
+  expect((await Promise.all(logins)).map((reply) => reply === 'OK')).toEqual([false, false, true]);
+});
+
 test(
   'the archives of an earlier release are refused at such a time, and the time that is named works',
   LONG,

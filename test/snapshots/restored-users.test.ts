@@ -19,12 +19,11 @@ function history() {
   return { moment: setPasswords('first'), end: setPasswords('second', 'evil'), setPasswords };
 }
 
-function restored(moment: Machine, ends: readonly Machine[], requirepass: string) {
+function restored(moment: Machine, ends: readonly Machine[], requirepass: string, shards: readonly Machine[] = []) {
   const { machine } = KeylessMachine.after(moment);
   const wish = { hasUsersOfMoment: false, logins: { requirepass: hashOf(requirepass), others: [] }, timeText: String };
   const warn = vi.fn<(fields: object, message: string) => void>();
-  const states = ends.map((end) => ({ machine: end }));
-  putUsers(machine, restoredUsers(moment, states, wish, { ...silentLogger, warn }));
+  putUsers(machine, restoredUsers(moment, { ends, shards }, wish, { ...silentLogger, warn }));
   const accepted = PASSWORDS.filter((password) => machine.users.default.accepts(password));
   return { machine, accepted, isWarned: warn.mock.calls.some(([, message]) => message.includes('gets no password')) };
 }
@@ -49,4 +48,13 @@ test("a password that an earlier restore has dropped stays so, unless it is the 
 test('a password that the successor has revoked itself stays revoked', () => {
   const { moment, end, setPasswords } = history();
   expect(restored(moment, [end, setPasswords()], 'second').accepted).toEqual([]);
+});
+
+test("another shard's version counts only if it is later, and that shard's result wins when they meet", () => {
+  const { moment, end } = history();
+  expect(restored(end, [end], 'first', [moment]).accepted).toEqual(['second', 'evil']);
+  const [behind, ahead] = [restored(moment, [moment], 'second', [moment, end]), restored(moment, [end], 'second')];
+  expect(behind.accepted).toEqual(['second']);
+  const [behindMs, aheadMs] = [behind, ahead].map(({ machine }) => machine.stamps.find('user', 'default')!.timeMs);
+  expect(behindMs).toBeLessThan(aheadMs!);
 });

@@ -114,12 +114,20 @@ export class KeylessMachine {
     this.machine = machine;
   }
 
-  static after({ definition, hashKey, keyspace, settings, stamps, timeMs, users, version }: Machine): KeylessMachine {
+  static after(machine: Machine): KeylessMachine {
+    return KeylessMachine.like(machine, saveParts([machine.users, machine.stamps]));
+  }
+
+  /** Returns a machine with the version and the settings of another, and the users and stamps in `parts`. */
+  static like(
+    { definition, hashKey, keyspace, settings, timeMs, version }: Machine,
+    parts: Beginning['parts'],
+  ): KeylessMachine {
     return new KeylessMachine(definition, {
       databases: keyspace.databases,
       hashKey,
       machineVersion: version,
-      parts: saveParts([users, stamps]),
+      parts,
       settings: settingNamesAt(version).map((name) => [name, settings[name]] as const),
       timeMs,
     });

@@ -13,6 +13,7 @@ import type { Logger } from '../../base/interfaces/logger.ts';
 import type { ObjectStore } from '../../base/interfaces/object-store.ts';
 import { isBackupSetting, type SettingList, type SettingValue } from '../../base/replicated-settings.ts';
 import type { Machine } from '../../engine/machine/machine.ts';
+import { saveParts } from '../../engine/machine/parts.ts';
 import { type Catalog, hasManifest, readCatalog } from '../archive/catalog.ts';
 import { descendantsOf } from '../archive/cluster-records.ts';
 import { isSnapshotError, type Seed, soundSnapshots, sourceOf } from '../archive/stored-snapshot.ts';
@@ -38,6 +39,8 @@ export interface History {
   readonly log?: SurvivingLog;
   /** Snapshots on that node's disk. */
   readonly seeds?: readonly Seed[];
+  /** Ids of the other shards' clusters, whose backups may have changes of users that this one has missed. */
+  readonly shards?: readonly string[];
 }
 
 /** Reads the later history once, and tells the operator what it has found. */
@@ -49,23 +52,31 @@ export async function laterDecisions(
 ): Promise<LaterDecisions> {
   const later = new LaterHistory(machine, history);
   await later.read();
-  if (later.unreadable !== undefined)
+  const shards: LaterHistory[] = [];
+  for (const clusterId of history.shards ?? []) {
+    const shard = new LaterHistory(machine, history);
+    await shard.readShard(clusterId);
+    shards.push(shard);
+  }
+  const all = [later, ...shards];
+  for (const reason of new Set(all.flatMap(({ unreadable }) => unreadable ?? [])))
     logger.warn(
-      { reason: later.unreadable },
+      { reason },
       'a later part of the backup cannot be read: check the users, snapshot-retention and backup-encryption of the new cluster',
     );
   for (const {
     reach: { timeMs, ...reach },
-  } of later.ends)
+  } of all.flatMap(({ ends }) => ends))
     logger.warn({ ...reach, time: wish.timeText(timeMs) }, 'changes of users were read up to this entry');
   const protection = protectionBeyond(machine.settings, later.settings);
   if (Object.keys(protection).length > 0)
     logger.warn(protection, 'the restored cluster keeps these settings from after the restored moment');
-  const ends = later.ends.map(({ state }) => state);
-  return { protection, users: restoredUsers(machine, ends, wish, logger) };
+  const statesOf = ({ ends }: LaterHistory): Machine[] => ends.map(({ state }) => state.machine);
+  const states = { ends: statesOf(later), shards: shards.flatMap(statesOf) };
+  return { protection, users: restoredUsers(machine, states, wish, logger) };
 }
 
-async function successorsOf({ clusterId, openPlain }: History): Promise<readonly string[]> {
+async function successorsOf(clusterId: string, { openPlain }: History): Promise<readonly string[]> {
   if (openPlain === undefined) return [];
   const plain = await openPlain();
   try {
@@ -137,13 +148,29 @@ class LaterHistory {
     const history = this.#history;
     const { appliedIndex: index, appliedTerm: term, timeMs } = this.#machine;
     await this.#readCluster(history, { index, term, timeMs });
-    const { store } = history;
+    await this.#readSuccessors(history.clusterId);
+  }
+
+  /** Reads the end of another shard, instead of the restored cluster's. */
+  async readShard(clusterId: string): Promise<void> {
+    await this.#readCluster({ clusterId, store: this.#history.store });
+    await this.#readSuccessors(clusterId);
+  }
+
+  async #readSuccessors(predecessor: string): Promise<void> {
+    const { store } = this.#history;
     if (store === undefined) return;
-    for (const clusterId of (await this.#unlessUnreadable(() => successorsOf(history))) ?? [])
+    for (const clusterId of (await this.#unlessUnreadable(() => successorsOf(predecessor, this.#history))) ?? [])
       await this.#readCluster({ clusterId, store });
   }
 
-  /** `moment`: undefined for a successor, which continues the state before it if it has no readable snapshot. */
+  /** Returns the state from which a log is followed without a readable snapshot. Another shard's begins without users. */
+  #stateBefore(isOwn: boolean): KeylessMachine {
+    const before = this.ends.at(-1)?.state.machine ?? (isOwn ? this.#machine : undefined);
+    return before === undefined ? KeylessMachine.like(this.#machine, saveParts([])) : KeylessMachine.after(before);
+  }
+
+  /** `moment`: undefined for a successor, and for another shard. */
   async #readCluster(history: Omit<History, 'openPlain'>, moment?: Tail['last']): Promise<void> {
     const { clusterId, store, log } = history;
     const catalog = store && (history.catalog ?? (await this.#unlessUnreadable(() => readCatalog(store, clusterId))));
@@ -161,7 +188,7 @@ class LaterHistory {
       catalog?.snapshots.findLast(hasManifest)?.index ?? 0,
     );
     const unread = tail.unread(lastIndex);
-    const state = newest?.state ?? KeylessMachine.after(this.ends.at(-1)?.state.machine ?? this.#machine);
+    const state = newest?.state ?? this.#stateBefore(moment !== undefined);
     for (const [index, decisions] of [...tail.decisions].sort(([a], [b]) => a - b))
       for (const decision of decisions) state.apply(decision, index > (unread[0]?.[0] ?? Infinity));
     const ranges = unread.map((range) => range.join(' to ')).join(', ');

@@ -5,6 +5,7 @@
 // - No login or right works that did not work at the end.
 // - None works that did not work at the moment, except a password that the operator knows.
 // - No user has a password that was set after the moment, with the same exception. That holds for a user that is off too.
+// - A change that only another shard has logged counts too, since a restored shard takes logins before it meets the others.
 // - Shards agree on the result: of two versions of a user, the one that rests on the later change wins.
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../../base/interfaces/logger.ts';
@@ -45,21 +46,39 @@ type State = Pick<Machine, 'stamps' | 'users'>;
 const setState = (users: Users, name: string): UserState | undefined =>
   name === DEFAULT_USER && !users.isDefaultSet ? undefined : users.find(name)?.state;
 
-/** Returns the users that differ from the moment's, and lists them. `ends`: the states at the end of each cluster. */
+export interface LaterStates {
+  /** States at the end of the restored cluster, and then of each successor. */
+  readonly ends: readonly State[];
+  /** States at the end of the other shards and of their successors. */
+  readonly shards: readonly State[];
+}
+
+const changedMsOf = ({ stamps }: State, name: string): number => stamps.find('user', name)?.timeMs ?? 0;
+
+/** Returns the shard with the user's latest change, if the `own` states lack it. Other shards may be far behind. */
+function shardAhead(name: string, own: readonly State[], shards: readonly State[]): State | undefined {
+  const knownMs = Math.max(SEED_MS, ...own.map((state) => changedMsOf(state, name)));
+  return shards
+    .filter((shard) => changedMsOf(shard, name) > knownMs)
+    .sort((a, b) => changedMsOf(b, name) - changedMsOf(a, name))[0];
+}
+
+/** Returns the users that differ from the moment's, and lists them. */
 export function restoredUsers(
   moment: Machine,
-  ends: ReadonlyArray<{ readonly machine: State }>,
+  { ends, shards }: LaterStates,
   { hasUsersOfMoment, logins, timeText }: UsersWish,
   logger: Logger,
 ): RestoredUser[] {
   const narrowing = new Narrowing(moment, logins);
-  const states = ends.map(({ machine }) => machine);
-  const names = [moment, ...states].flatMap(({ stamps, users }) => [
+  const names = [moment, ...ends, ...shards].flatMap(({ stamps, users }) => [
     ...users.setNames,
     ...[...stamps].flatMap(({ kind, name }) => (kind === 'user' ? name : [])),
   ]);
   const restored: RestoredUser[] = [];
   for (const name of [...new Set(names)].sort()) {
+    const ahead = shardAhead(name, [moment, ...ends], shards);
+    const states = ahead === undefined ? ends : [...ends, ahead];
     const [before, own] = [setState(moment.users, name), moment.stamps.find('user', name)];
     const versions = states.map((state, i) =>
       name === DEFAULT_USER ? narrowing.defaultOf(state, states.slice(0, i)) : setState(state.users, name),
@@ -91,9 +110,12 @@ export function restoredUsers(
         "the user default gets no password: its old one is revoked, and its new one may be an intruder's. A requirepass that has changed since a node's last start gives it one, so change that and restart a node if none has. Or run holdfast rescue",
       );
     const rules = result?.text();
-    // A running shard, which a restored one may join, must keep the version from which this one is narrowed.
+    // A running shard, which a restored one may join, must keep the version from which this one is narrowed. A
+    // shard that had the change must keep its result too, since this one may have missed earlier changes as well.
     const isNarrowed = rules !== versions.at(-1)?.text() && stamp !== undefined;
-    const timeMs = isNarrowed ? Math.max(stamp.timeMs - 1, (own?.timeMs ?? 0) + 1) : stamp?.timeMs;
+    const timeMs = isNarrowed
+      ? Math.max(stamp.timeMs - (ahead === undefined ? 1 : 2), (own?.timeMs ?? 0) + 1)
+      : stamp?.timeMs;
     restored.push({ name, rules, stamp: stamp && { ...stamp, timeMs: timeMs!, isDeleted: rules === undefined } });
   }
   return restored;
@@ -142,8 +164,8 @@ class Narrowing {
    */
   defaultOf(state: State, earlier: readonly State[]): UserState | undefined {
     const changedMs = ({ stamps }: State): number => stamps.find('user', DEFAULT_USER)?.timeMs ?? NaN;
-    // A restore keeps the time of a user's last change, or takes a millisecond off it.
-    const source = earlier.find((one) => [0, 1].includes(changedMs(one) - changedMs(state)));
+    // A restore keeps the time of a user's last change, or takes up to two milliseconds off it.
+    const source = earlier.find((one) => [0, 1, 2].includes(changedMs(one) - changedMs(state)));
     const own = setState(state.users, DEFAULT_USER);
     if (own === undefined || source === undefined) return own;
     const { passwords } = setState(source.users, DEFAULT_USER) ?? this.#unsetDefault;

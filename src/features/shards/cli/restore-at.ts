@@ -22,7 +22,7 @@ import { storedClusters } from '../../../snapshots/archive/cluster-records.ts';
 import { awaited, finished } from '../../../snapshots/restore/promised-jobs.ts';
 import { beginNewCluster, END, OutOfReach } from '../../../snapshots/restore/restore.ts';
 import { segmentReader } from '../../../snapshots/restore/sources.ts';
-import { holdersOf, type Line, merged, type ShardId } from '../machine/lines.ts';
+import { holdersOf, type Line, merged, type ShardId, storedIdsOf } from '../machine/lines.ts';
 import { ownershipOf } from '../machine/part.ts';
 import { standingIn } from '../machine/roster.ts';
 import { Departures, type ReadUpTo } from './departures.ts';
@@ -170,10 +170,8 @@ class JointRestore {
     out(replacingText([...this.#copies.values()].map(({ cluster }) => cluster.id)));
   }
 
-  /** A roster has the id of a cluster, mostly with the time at which it became a shard. */
-  #clusterOf({ id }: ShardId): StoredCluster | undefined {
-    const withId = (wanted: string): StoredCluster | undefined => this.#stored.find((one) => one.id === wanted);
-    const cluster = withId(id) ?? withId(id.replace(/-[0-9a-z]+$/, ''));
+  #clusterOf(shard: ShardId): StoredCluster | undefined {
+    const [cluster] = storedIdsOf(shard).flatMap((id) => this.#stored.filter((one) => one.id === id));
     return cluster === undefined || this.#unusable.has(cluster.id) ? undefined : cluster;
   }
 
@@ -226,7 +224,7 @@ class JointRestore {
     out(`${nameOf(cluster)} in ${this.#store.location}`);
     const members = cluster.record?.founders?.map(() => ({}));
     const backup = { ...this.#named, clusterId: cluster.id, members };
-    const beginning = await ofBackup(backup, moment, this.#order, events.progress, out);
+    const beginning = await ofBackup({ ...backup, roster: this.#lines }, moment, this.#order, events.progress, out);
     const { machine } = beginning;
     try {
       const { record } = ownershipOf(machine);

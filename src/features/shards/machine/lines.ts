@@ -20,6 +20,9 @@ export interface ShardId {
 
 export const clusterKey = ({ name, id }: ShardId): string => `${name}@${id}`;
 
+/** Returns the ids under which a store may have the cluster. A roster mostly adds the time at which it became a shard. */
+export const storedIdsOf = ({ id }: ShardId): string[] => [...new Set([id, id.replace(/-[0-9a-z]+$/, '')])];
+
 export const lineOf = (lines: readonly Line[], name: string): Line | undefined =>
   lines.find((line) => line.name === name);
 
