@@ -30,7 +30,7 @@ interface Offer {
   readonly user?: string;
 }
 
-const isWrong = (reply: string): boolean => reply.startsWith('WRONGPASS');
+export const isWrong = (reply: string): boolean => reply.startsWith('WRONGPASS');
 
 /** Connects, encrypts and logs in. A link without a password is opened in clear if the other node does not encrypt. */
 export async function openLink(to: RespAddress, options: LinkOptions): Promise<Link> {
@@ -42,7 +42,8 @@ export async function openLink(to: RespAddress, options: LinkOptions): Promise<L
   const outcome = offers.length === 0 ? undefined : await encrypted(to, offers, msMax);
   if (outcome instanceof RespClient) return { client: await outcome.logIn(to, msMax) };
   const isOlder = outcome?.startsWith('ERR unknown command') === true;
-  if (outcome !== undefined && password !== '' && !(isOlder && mayBeOlder)) throw refusal(to, outcome, isOlder);
+  if (outcome !== undefined && password !== '' && !(isOlder && mayBeOlder))
+    throw refusal(to, outcome, isOlder, secrets.length > 0);
   const whyClear = outcome === undefined || isWrong(outcome) ? 'no-secret' : 'older';
   // The first connection is not used, since an older node with too many clients closes it.
   return { client: await RespClient.connect(to, msMax), whyClear };
@@ -73,12 +74,17 @@ async function encrypted(to: RespAddress, offers: readonly Offer[], msMax: numbe
   return error;
 }
 
-function refusal({ host, port, passwordFrom }: RespAddress, reply: string, isOlder: boolean): CommandRefused {
+function refusal(
+  { host, port, passwordFrom }: RespAddress,
+  reply: string,
+  isOlder: boolean,
+  takesSecrets: boolean,
+): CommandRefused {
   const from = passwordFrom === undefined ? '' : ` (the password came from ${passwordFrom})`;
   // The reply of an older node repeats the nonce, so it differs each time.
   const why = isOlder
     ? 'answers like a node of release 0.17, which its cluster cannot have: check what is between the two, or use TLS'
     : `answered ${STARTTLS} with: ${reply}${from}`;
-  const advice = isWrong(reply) ? '; correct it, or give both sides the same cluster-secret' : '';
+  const advice = takesSecrets && isWrong(reply) ? '; correct it, or give both sides the same cluster-secret' : '';
   return new CommandRefused(`no password is sent in clear, and ${host}:${port} ${why}${advice}`, reply);
 }

@@ -1,16 +1,17 @@
 // Encryption of the links to a client port without TLS, seen through a relay.
 import { once } from 'node:events';
 import net from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { linkProof } from '../../src/base/link-keys.ts';
 import { join } from '../../src/cli/init.ts';
 import { openLink } from '../../src/client/link.ts';
 import { parseAddress } from '../../src/client/resp-client.ts';
 import { RespPublisher } from '../../src/client/resp-publisher.ts';
+import { withClusters } from '../../src/features/standby/cli/any-member.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { silentLogger } from '../snapshots/log-model.ts';
 import { type Cluster, startCluster } from './lib/cluster.ts';
-import type { TestNode } from './lib/node-process.ts';
+import { runHoldfast, type TestNode } from './lib/node-process.ts';
 import { previousRelease } from './lib/older-build.ts';
 import { type Tap, tapBefore } from './lib/relay.ts';
 import { SHARD_SECRET, Shards } from './lib/shards.ts';
@@ -130,6 +131,30 @@ test("neither a snapshotter nor init --join shows its login, with the cluster's 
     await expect(join(undefined, directives, tap.address, false)).rejects.toThrow('has no member n9');
   }
   expect(leaksOf(tap)).toEqual([]);
+});
+
+test('holdfast standby and promote do not show their password, nor a wrong one', async () => {
+  const [east, west] = await Promise.all([single(), single('--requirepass', PASSWORD)]);
+  const tap = await tapBefore(west.node(0).port);
+  const run = async (password: string, ...args: string[]): Promise<string> => {
+    const { exit, output } = await runHoldfast([...args, '--to', tap.address, '--password', password]);
+    return `${exit.code} ${output}`;
+  };
+  expect(await run(MARKER, 'standby', addressOf(east.node(0)))).toMatch(/^1 .*WRONGPASS(?!.*cluster-secret)/);
+  expect(await run(PASSWORD, 'standby', addressOf(east.node(0)))).toMatch(/^0 /);
+  expect(await run(PASSWORD, 'promote')).toMatch(/^0 /);
+  expect(leaksOf(tap)).toEqual([]);
+});
+
+test('holdfast standby needs no key for a token, nor for a password that is meant for other servers', async () => {
+  const tap = await tapBefore((await single()).node(0).port);
+  const report = (...args: string[]): Promise<void> =>
+    withClusters(['--to', tap.address, ...args], 'standby', async ([cluster]) => void (await cluster!.report()));
+  vi.stubEnv('REDISCLI_AUTH', PASSWORD);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await report();
+  expect(leaksOf(tap)).toEqual([]);
+  await report('--user', 'default', '--password', 'eyJhbGciOiJFUzI1NiJ9.e30.c2ln');
 });
 
 test.each([0, 2])('with %i I/O threads, no byte in clear becomes part of an encrypted link', async (threads) => {

@@ -2,9 +2,19 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { addressOf, endpointText } from '../../../base/endpoint.ts';
 import { errorText, OperationalError } from '../../../base/errors.ts';
+import { TOKEN_FORM } from '../../../base/interfaces/tokens.ts';
 import { clientAddresses } from '../../../cli/members-command.ts';
 import { takeTarget } from '../../../cli/target.ts';
-import { CommandRefused, errorOf, RespClient, type RespAddress, type Arg } from '../../../client/resp-client.ts';
+import { isWrong, openLink } from '../../../client/link.ts';
+import {
+  CommandRefused,
+  CONNECT_MS_MAX,
+  errorOf,
+  passwordOf,
+  RespClient,
+  type RespAddress,
+  type Arg,
+} from '../../../client/resp-client.ts';
 import { isPassingError } from '../../../commands/errors.ts';
 import { print } from '../../../platform/terminal.ts';
 import type { RespValue } from '../../../resp/reply-parser.ts';
@@ -26,6 +36,22 @@ export const wrong = (text: string): OperationalError => new OperationalError('C
 
 /** Ends a problem's text with a full stop, unless it is a question. */
 export const sentence = (text: string): string => (text.endsWith('?') ? text : `${text}.`);
+
+/** Logs in as a link does, so that the password does not cross the network between two regions in clear. */
+async function connect(address: RespAddress, msMax: number): Promise<RespClient> {
+  // A node keeps no hash of a token, from which it could derive the key.
+  if (TOKEN_FORM.test(passwordOf(address))) return RespClient.connect(address, msMax);
+  try {
+    return (await openLink(address, { secrets: [], mayBeOlder: true, msMax })).client;
+  } catch (thrown) {
+    const isRefused = thrown instanceof CommandRefused && isWrong(thrown.reply);
+    if (!isRefused || address.passwordFrom === undefined || address.user !== undefined) throw thrown;
+    // The environment's password may be meant for other servers, while this one needs none.
+    const open = { ...address, password: '' };
+    if (errorOf(await RespClient.during(open, msMax, (client) => client.sendNow(['PING']))) !== undefined) throw thrown;
+    return RespClient.connect(open, msMax);
+  }
+}
 
 /** Connection to a cluster that moves to another member when a node fails. */
 export class AnyMember {
@@ -110,7 +136,7 @@ export class AnyMember {
     if (this.#client?.closed !== false) {
       const address = this.#addresses[++this.#tries % this.#addresses.length];
       if (address === undefined) throw new OperationalError('PEER', 'no address of it is known');
-      this.#client = await RespClient.connect(address, MEMBER_MS_MAX);
+      this.#client = await connect(address, MEMBER_MS_MAX);
     }
     this.#client.limitSilence(MEMBER_MS_MAX);
     const report = await this.#client.sendNow(['HOLDFAST', 'FOLLOWING']);
@@ -142,7 +168,7 @@ export async function withClusters(
       `${verb} needs --to host:port, a member of the cluster that is to become the ${verb === 'standby' ? 'standby' : 'primary'}`,
     );
   if (args.length > 0) throw wrong(`${verb} does not take '${args[0]}'`);
-  const client = await RespClient.connect(target);
+  const client = await connect(target, CONNECT_MS_MAX);
   const clusters: AnyMember[] = [];
   try {
     client.limitSilence(PATIENCE_MS);
