@@ -397,10 +397,12 @@ export class Starter {
       return typeof answer === 'string' ? [`${name} (${answer})`] : [];
     });
     if (silent.length === 0) return;
-    const { former, order } = this.#options;
+    const { former, order, restored } = this.#options;
+    const [own, wanted] =
+      restored === undefined ? ['is empty', 'are empty'] : ['has restored data', 'have the same restore'];
     throw waiting(
-      `this node ${former === undefined ? 'is empty' : 'keeps its old data'}, and gets no answer from ${silent.join(', ')}. ` +
-        `A cluster is founded only once all of ${names.join(', ')} answer that they ${order === undefined ? 'are empty' : `have ${order.text}`}: ` +
+      `this node ${former === undefined ? own : 'keeps its old data'}, and gets no answer from ${silent.join(', ')}. ` +
+        `A cluster is founded only once all of ${names.join(', ')} answer that they ${order === undefined ? wanted : `have ${order.text}`}: ` +
         'start them, or correct peers and cluster-secret',
     );
   }

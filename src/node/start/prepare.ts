@@ -182,7 +182,7 @@ async function becomeMember(around: Surroundings, former?: Omit<FormerNode, 'res
     create: (member) => {
       empty.create(directoryOf(around, member, restored));
       port?.close();
-      logMember(logger, member);
+      logMember(logger, member, restored);
       end(true);
     },
     waits: (reason) => ports.waits(empty.appeared === undefined ? reason : appearedText(empty.appeared)),
@@ -256,11 +256,12 @@ function directoryOf(
   };
 }
 
-function logMember(logger: Logger, { way, clusterId: cluster, founding }: NewMember): void {
+function logMember(logger: Logger, { way, clusterId: cluster, founding }: NewMember, restored: Restored): void {
   const { backup, replaces } = founding ?? {};
   if (backup === undefined) return logger.info({ cluster, way }, 'made the data directory');
   const fields = { cluster, from: backup.clusterId, index: backup.index, time: timeText(backup.timeMs) };
-  if (replaces === undefined)
+  if (restored !== undefined) logger.info(fields, 'the cluster begins with the restored data in its directories');
+  else if (replaces === undefined)
     logger.warn(fields, 'all members were empty, and the cluster begins with its backup: later writes are lost');
   else logger.warn({ ...fields, replaces }, 'a new cluster replaces the old one, as ordered: later writes are lost');
 }

@@ -204,7 +204,7 @@ export class NotedLogins {
     this.#current.change({ restored: Object.fromEntries(lines.map((line) => [line, this.#changedMs(line)])) });
     this.#server.log.warn(
       { users: namesOf(lines) },
-      "the restored users differ from this node's files, and apply: a login that only the files have revoked still works",
+      "the restored users differ from this node's files, and apply: check them for logins and rights that only the files have revoked",
     );
   }
 

@@ -175,6 +175,12 @@ describe('[restore-once] an operator’s restore begins a cluster by the same ru
     ]);
   });
 
+  test('a node that waits for the others does not call itself empty', () => {
+    const n1 = restoring();
+    n1.answers['n2'] = 'no answer';
+    expect(n1.round()).toMatch(/^this node has restored data, .* answer that they have the same restore/);
+  });
+
   test('a restore needs no store', () => {
     expect(restoring({ hasStore: false }).round()).toMatchObject({ clusterId: 'new' });
   });
