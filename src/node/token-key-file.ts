@@ -5,6 +5,7 @@
 // - The key decides which algorithms are allowed, never the token. No key is a shared secret, so readers of the file
 //   can't sign tokens.
 // - All keys must be good, or none is accepted. Keys for encryption are ignored.
+// - Only JSON can say that there are no keys. An empty file is a fault, since it may be in the middle of being written.
 import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 import { MiB, TOKEN_KEYS_MAX } from '../base/limits.ts';
 import { savedText } from '../platform/text-file.ts';
@@ -41,7 +42,6 @@ export function readTokenKeys(file: string, bytes: Uint8Array): readonly TokenKe
   if (bytes.length > FILE_BYTES_MAX) throw new KeyFileError(`${file} is larger than 1 MiB: it is not a key file`);
   const text = savedText(bytes);
   const keys = /^\s*[{[]/.test(text) ? fromJson(file, text) : fromPem(file, text);
-  if (keys.length === 0) throw new KeyFileError(`${file} has no public key: expected a JWKS, or PEM`);
   if (keys.length > TOKEN_KEYS_MAX)
     throw new KeyFileError(`${file} has ${keys.length} keys; the maximum is ${TOKEN_KEYS_MAX}`);
   return keys;
@@ -67,6 +67,7 @@ function fromPem(file: string, text: string): TokenKey[] {
     );
   const torn = lines.indexOf('-----BEGIN ', end);
   if (torn >= 0) throw new KeyFileError(`${file}:${lineAt(lines, torn)}: this key is truncated`);
+  if (found.length === 0) throw new KeyFileError(`${file} has no public key: expected a JWKS, or PEM`);
   return found;
 }
 

@@ -1,8 +1,8 @@
 // Checks tokens (JWT) that clients send instead of passwords: signature, audience, issuer and user.
 //
 // Invariants:
-// - Keys in force have passed every check. If a changed file fails one, the earlier keys stay, and the log says why,
-//   once for each change.
+// - Keys in force have passed every check. If a changed file fails one, the earlier keys stay, and `problem` says
+//   why. The log does so once for each change.
 // - A token without an end is refused, and so is an expired one, to the second.
 // - A token that names audiences is refused unless token-audience is one of them (RFC 7519, 4.1.3).
 import { readFileSync } from 'node:fs';
@@ -17,6 +17,8 @@ import { pollRegularly, WatchedFiles } from './watched-files.ts';
 
 /** Possible lead of the issuer's clock, for tokens that are valid from their signing on. */
 const AHEAD_SECONDS_MAX = 30;
+/** Interval of the checks of the file. A removed key works for up to two of them. */
+const POLL_MS = 1000;
 const NAME_BYTES_MAX = 1024;
 const EXPIRED = 'it has expired';
 const NO_AUDIENCE = 'it names an audience (aud), but this node has none: set token-audience';
@@ -38,6 +40,8 @@ export function tokenKeysOf({ 'token-key-file': file }: Readonly<ConfigValues>):
 }
 
 export class TokenKeys implements TokenVerifier {
+  revision = 0;
+  problem: string | undefined;
   readonly #clock: Clock;
   #values: Readonly<ConfigValues>;
   #keys: readonly TokenKey[];
@@ -53,7 +57,14 @@ export class TokenKeys implements TokenVerifier {
   }
 
   get isOn(): boolean {
-    return this.#keys.length > 0;
+    return this.#values['token-key-file'] !== '';
+  }
+
+  /** Text of all that a verdict depends on, except the time. */
+  get #basis(): string {
+    const { 'token-issuer': issuer, 'token-audience': audience, 'token-user-claim': claim } = this.#values;
+    const keys = this.#keys.map(({ key, id, algorithms }) => [key.export({ format: 'jwk' }), id, algorithms]);
+    return JSON.stringify([issuer, audience, claim, keys]);
   }
 
   /** Returns the mistake in values that CONFIG SET would set. */
@@ -63,21 +74,25 @@ export class TokenKeys implements TokenVerifier {
   }
 
   read(values: Readonly<ConfigValues>, logger: Logger): void {
+    const before = this.#basis;
     this.#values = values;
     const keys = tokenKeysOf(values);
     if (isError(keys)) {
+      this.problem = keys.problem;
       logger.warn(
         { problem: keys.problem },
         'the token key file has changed but cannot be used; the previous keys stay in use',
       );
-      return;
+    } else {
+      this.problem = undefined;
+      this.#keys = keys;
+      logger.info({ keys: keys.length }, 'the token keys were loaded');
     }
-    this.#keys = keys;
-    logger.info({ keys: keys.length }, 'the token keys were loaded');
+    if (this.#basis !== before) this.revision++;
   }
 
   watch(logger: Logger): void {
-    pollRegularly(this.#clock, () => this.reloadIfChanged(logger));
+    pollRegularly(this.#clock, () => this.reloadIfChanged(logger), POLL_MS);
   }
 
   async reloadIfChanged(logger: Logger): Promise<void> {

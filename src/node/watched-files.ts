@@ -25,8 +25,8 @@ export class WatchedFiles {
 }
 
 /** Runs as long as the node does. */
-export function pollRegularly(clock: Clock, check: () => Promise<void>): void {
-  void check().then(() => clock.after(POLL_MS, () => pollRegularly(clock, check)));
+export function pollRegularly(clock: Clock, check: () => Promise<void>, everyMs = POLL_MS): void {
+  void check().then(() => clock.after(everyMs, () => pollRegularly(clock, check, everyMs)));
 }
 
 /** Returns a text that changes with the file, or when a link leads elsewhere. */

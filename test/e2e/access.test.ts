@@ -79,12 +79,15 @@ test('libraries log in by tokens, a connection ends with its own, and keys are r
   await until('the subscriber to be gone', () => subscribed.status === 'end');
   expect(await stays.acl('WHOAMI')).toBe('app');
 
-  writeFileSync(keys, pemOf(next));
+  writeFileSync(keys, pemOf(issuer) + pemOf(next));
   expect(await node.ask('CONFIG', 'SET', 'token-key-file', keys)).toBe('OK');
+  expect(await stays.auth(await tokenFor(600, next.privateKey))).toBe('OK');
+  other.on('error', () => undefined);
+  writeFileSync(keys, pemOf(next));
+  await until('the connection of the removed key to end', () => !other.isReady);
   await expect(stays.auth(await tokenFor(600))).rejects.toThrow(
     'WRONGPASS the token is refused: it is not signed by a key that this node knows',
   );
-  expect(await stays.auth(await tokenFor(600, next.privateKey))).toBe('OK');
   const lines = readFileSync(audit, 'utf8')
     .trim()
     .split('\n')
@@ -96,12 +99,23 @@ test('libraries log in by tokens, a connection ends with its own, and keys are r
     count({ event: 'login', by: 'token', user: 'app', node: 'n1' }),
     count({ event: 'token-over' }),
     count({ event: 'config' }),
-  ]).toEqual([1, 9, 2, 1]);
+  ]).toEqual([1, 9, 3, 1]);
   expect(count({ event: 'login-failed', reason: 'it is not signed by a key that this node knows' })).toBe(1);
   writeFileSync(keys, 'nothing');
   await expect(node.ask('CONFIG', 'SET', 'token-key-file', keys)).rejects.toThrow(
     /related to argument 'token-key-file'\) - .*keys\.pem has no public key/,
   );
+  const alerts = async (): Promise<string> => JSON.stringify(await node.ask('HOLDFAST', 'ALERTS'));
+  await until('the alert', async () => /token-keys-unusable.*To revoke/.test(await alerts()));
+  expect(await stays.acl('WHOAMI')).toBe('app');
+
+  writeFileSync(keys, '{"keys":[]}');
+  await until('the last connection to end', () => stays.status === 'end');
+  expect(await alerts()).not.toContain('token-keys-unusable');
+  await node.kill9();
+  node.start('--token-key-file', keys);
+  await node.waitReady();
+  await expect(node.ask('AUTH', 'app', await tokenFor(600, next.privateKey))).rejects.toThrow('not signed by a key');
 });
 
 test('holdfast rescue: a way in for whoever has the machine, when nobody has a password', async () => {

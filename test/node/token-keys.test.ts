@@ -13,6 +13,7 @@ import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { defaultValues, type ConfigValues } from '../../src/server/config/directives.ts';
 import { StepClock } from '../engine/step-clock.ts';
 import { ThrowawayCa } from '../lib/throwaway-ca.ts';
+import { silentLogger } from '../snapshots/log-model.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-tokens-'));
 const ca = new ThrowawayCa();
@@ -79,6 +80,9 @@ describe('the file', () => {
     ['a JWKS, of which one is for encryption', jwks, 2],
     ['a JWKS from Windows', `\uFEFF${jwks.replaceAll('\n', '\r\n')}`, 2],
     ['a list of JWK', JSON.stringify([jwk(rsa, {})]), 1],
+    ['an empty JWKS', '{"keys": []}', 0],
+    ['a JWKS without a key for signatures', JSON.stringify({ keys: [jwk(rsa, { use: 'enc' })] }), 0],
+    ['no certificates by name', '{}', 0],
     ['one JWK', JSON.stringify(jwk(ed, {})), 1],
     ['certificates by name', JSON.stringify({ abc: readFileSync(certificate, 'utf8'), def: pem(rsa) }), 2],
   ];
@@ -89,7 +93,6 @@ describe('the file', () => {
   const small = generateKeyPairSync('rsa', { modulusLength: 1024 });
   const faults: [string, string, RegExp][] = [
     ['nothing', '', /^keys has no public key: expected a JWKS, or PEM$/],
-    ['an empty JWKS', '{"keys": []}', /^keys has no public key/],
     ['broken JSON', `{\n"keys": [\n{]}`, /^keys:3 is not valid JSON$/],
     ['JSON that ends early', jwks.slice(0, -10), /^keys:\d+ is not valid JSON$/],
     [
@@ -253,4 +256,15 @@ test('the file is read again once it has changed and stands still; a bad one is 
     'the token keys were loaded',
     'the token key file has changed but cannot be used; the previous keys stay in use',
   ]);
+});
+
+test('the revision rises only with a change that may alter a verdict', () => {
+  const values = { ...defaultValues(), 'token-key-file': file(pem(ec)) };
+  const keys = keysOf(values);
+  const changes = [{}, { 'token-key-file': file('') }, { 'token-audience': 'other' }, {}, { 'token-key-file': '' }];
+  const revisions = changes.map((change) => {
+    keys.read({ ...values, ...change }, silentLogger);
+    return keys.revision;
+  });
+  expect(revisions).toEqual([0, 0, 1, 2, 3]);
 });

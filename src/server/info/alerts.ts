@@ -12,6 +12,7 @@ import type { AlertsApi } from '../../commands/api.ts';
 import type { ServerHost } from '../host.ts';
 import type { Outcome } from '../peer-questions.ts';
 import { NOTHING, type Topic } from '../peer-topics.ts';
+import { unusableTokenKeys } from '../sessions/token-logins.ts';
 import { ALERT_SECTIONS, healthAlerts, infoAlerts } from './alert-rules.ts';
 import { DirectiveAlerts } from './directive-alerts.ts';
 import { infoSource } from './info-source.ts';
@@ -132,6 +133,8 @@ export class Alerts implements AlertsApi {
     const secrets = clusterSecretsOf(server.options.config.values);
     if (secrets.includes('') && server.accounts.knowsUsers && !server.accounts.isOpen)
       alerts.push(openPeerPort(name, secrets[0] !== ''));
+    const keysProblem = server.options.tokens?.problem;
+    if (keysProblem !== undefined) alerts.push(unusableTokenKeys(name, keysProblem));
     return [...alerts, ...server.services.flatMap((service) => service.ownAlerts?.() ?? [])];
   }
 

@@ -52,7 +52,7 @@ import type { ServerHost } from '../host.ts';
 import { Auditor } from '../info/auditor.ts';
 import { PasswordRecall } from './password-recall.ts';
 import type { Blocked, SessionView } from './session-view.ts';
-import { TokenLogins } from './token-logins.ts';
+import { type AcceptedToken, TokenLogins } from './token-logins.ts';
 import { LINEARIZABLE } from './waiting-reads.ts';
 
 type Host = Pick<
@@ -89,8 +89,8 @@ const defaultLineIn = (lines: readonly string[]): string | undefined =>
 
 interface Login {
   readonly user: User;
-  /** Infinity: a password, which never expires. */
-  readonly endsMs: number;
+  /** Absent for a password, which never expires. */
+  readonly token?: AcceptedToken;
 }
 
 interface Refusal {
@@ -257,7 +257,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     }
     connection.account = found.user;
     connection.authenticated = true;
-    this.#tokens.loggedIn(connection, found.endsMs);
+    this.#tokens.loggedIn(connection, found.token);
     this.#auditor.record(session, found.user.name, { event: 'login', by });
     return undefined;
   }
@@ -309,10 +309,10 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     const user = this.#users.find(name);
     if (user === this.#users.default && this.awaitsPassword) return { reason: 'its password is not known yet' };
     if (user?.accepts(password) === true && !this.#isRevoked(name, (hashes) => hashes.includes(hashOf(password))))
-      return { user, endsMs: Infinity };
+      return { user };
     const { processPassword } = this.#server.options;
     if (user === this.#users.default && user.state.isOn && processPassword && isSame(password, processPassword))
-      return { user, endsMs: Infinity };
+      return { user };
     return {
       reason:
         user === undefined ? 'there is no such user' : user.state.isOn ? 'wrong password' : 'the user is disabled',
@@ -326,7 +326,7 @@ export class Accounts implements AccountApi<SessionApi>, UsersWatcher {
     if (name !== DEFAULT_USER && name !== verdict.user) return { reason: 'it belongs to another user' };
     const user = this.#users.find(verdict.user);
     return user?.state.isOn === true && !this.#isRevoked(user.name, () => true)
-      ? { user, endsMs: verdict.expiresMs }
+      ? { user, token: verdict }
       : { reason: 'its user is disabled or does not exist', username: verdict.user };
   }
 

@@ -83,6 +83,8 @@ test('input from clients is recorded as text, of bounded length', () => {
 test('the end of a token', () => {
   ManualNode.tokens = {
     isOn: true,
+    revision: 0,
+    problem: undefined,
     check: (_token, done) => node.clock.endOfTurn(() => done({ user: 'default', expiresMs: 1_700_000_005_000 })),
   };
   const node = ManualNode.leader();

@@ -6,6 +6,8 @@ import { ManualNode, type ManualSocket } from '../manual-node.ts';
 /** Says what the test tells it to, when it is told to. */
 class Issuer implements TokenVerifier {
   isOn = true;
+  revision = 0;
+  readonly problem = undefined;
   asked: { readonly token: string; readonly done: (verdict: TokenVerdict) => void }[] = [];
 
   check(token: string, done: (verdict: TokenVerdict) => void): void {
@@ -115,6 +117,25 @@ test('the connection ends with its token, whatever it does; a newer one prolongs
   expect([prolonged, byPassword, anew, admin].map(({ closing }) => closing)).toEqual([false, false, false, false]);
   node.clock.pass(10_000);
   expect([prolonged, byPassword, anew, admin].map(({ closing }) => closing)).toEqual([true, false, false, false]);
+});
+
+test('new keys end the connections whose tokens they refuse, also one whose check had begun before', () => {
+  const { node, admin, aliceFor } = nodeWithAlice();
+  const clients = Array.from({ length: 5 }, () => node.connect());
+  for (const client of clients) client.send(`AUTH ${TOKEN}`);
+  for (let i = 0; i < 4; i++) issuer.say(node, aliceFor(60));
+  issuer.revision++;
+  node.clock.pass(1000);
+  issuer.say(node, aliceFor(60));
+  clients[3]!.send(`AUTH ${TOKEN}x`);
+  issuer.asked.pop()!.done(aliceFor(60));
+  node.clock.pass(1000);
+  const refused = { fault: 'it is not signed by a key that this node knows' };
+  for (const verdict of [aliceFor(60), refused, { user: 'bob', expiresMs: Infinity }, refused, refused])
+    issuer.say(node, verdict);
+  node.clock.pass(1000);
+  expect([...clients, admin].map(({ closing }) => closing)).toEqual([false, true, true, false, true, false]);
+  expect(issuer.asked).toEqual([]);
 });
 
 test('in a transaction it is checked when it is queued', () => {
