@@ -57,7 +57,7 @@ const changedMsOf = ({ stamps }: State, name: string): number => stamps.find('us
 
 /** Returns the shard with the user's latest change, if the `own` states lack it. Other shards may be far behind. */
 function shardAhead(name: string, own: readonly State[], shards: readonly State[]): State | undefined {
-  const knownMs = Math.max(SEED_MS, ...own.map((state) => changedMsOf(state, name)));
+  const knownMs = own.reduce((most, state) => Math.max(most, changedMsOf(state, name)), SEED_MS);
   return shards
     .filter((shard) => changedMsOf(shard, name) > knownMs)
     .sort((a, b) => changedMsOf(b, name) - changedMsOf(a, name))[0];
