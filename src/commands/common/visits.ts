@@ -7,10 +7,20 @@
 // - A price is within ten times the real cost, in both directions. test/commands/scripting/command-prices.test.ts
 //   measures every command that scripts may call.
 // - A changed price is a changed outcome, and needs a machine version.
+import type { Args } from '../../resp/args.ts';
+import type { Keyspace } from '../../store/keyspace/keyspace.ts';
 import { Encoding, type Handle } from '../../store/keyspace/types.ts';
 import type { ValueOutput } from '../../store/keyspace/value-type.ts';
-import type { CommandContext } from '../context.ts';
 import { globMatch } from './glob.ts';
+
+/** Part of a command's context that pricing needs. */
+interface Visitor {
+  readonly args: Args;
+  readonly keyspace: Keyspace;
+  readonly isInScript: boolean;
+  readonly paysForVisits: boolean;
+  visit(steps: number): void;
+}
 
 export const Steps = {
   /** Entry of a listpack that a search passes. */
@@ -40,13 +50,13 @@ export const lookupSteps = (bytes: number): number => Steps.lookup + bytes * Ste
 export const changeSteps = (bytes: number): number => Steps.change + bytes * Steps.hashedByte;
 
 /** Returns the steps of an average search through a packed value; 0 for other forms, and for a missing key. */
-export function searchSteps({ keyspace }: Pick<CommandContext, 'keyspace'>, key: Handle): number {
+export function searchSteps({ keyspace }: Pick<Visitor, 'keyspace'>, key: Handle): number {
   if (key === 0 || keyspace.packedLength(key) === undefined || keyspace.encoding(key) === Encoding.intset) return 0;
   return (keyspace.values(keyspace.type(key)).count(key) * Steps.packedEntry) / 2;
 }
 
 /** Matches a name with the pattern at argument `i`, and counts the bytes that this takes. */
-export function visitMatch(context: CommandContext, i: number, bytes: Uint8Array, start: number, end: number): boolean {
+export function visitMatch(context: Visitor, i: number, bytes: Uint8Array, start: number, end: number): boolean {
   const { args } = context;
   if (!context.isInScript) return globMatch(args.bytes, args.start(i), args.end(i), bytes, start, end);
   const counted = { left: Infinity, compared: 0 };
@@ -99,7 +109,7 @@ class StepCounter implements ValueOutput {
 }
 
 /** Counts the steps for copying a whole value. */
-export function visitWhole(context: CommandContext, key: Handle): void {
+export function visitWhole(context: Visitor, key: Handle): void {
   if (!context.paysForVisits) return;
   const { keyspace } = context;
   const length = keyspace.packedLength(key);
