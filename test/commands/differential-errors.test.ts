@@ -538,6 +538,8 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'lcs a b len',
     'lcs a',
     'set a ohmytext; set b mynewtext; lcs a b idx withmatchlen minmatchlen 4',
+    'set a abcabbacbab; set b cbabacc; lcs a b; lcs b a; lcs a b idx; lcs b a idx; lcs b a len',
+    'set a 1221312; set b 21321; lcs a b idx; lcs b a idx; set a ab; set b ba; lcs a b; lcs b a',
   ],
   streams: [
     'xadd k * f',

@@ -1,4 +1,5 @@
 // Commands SORT and SORT_RO: the elements of a list, set or sorted set in order, or what other keys hold for them.
+import { MiB } from '../../base/limits.ts';
 import { exactStrtod, isBlank, textEnd } from '../../base/strtod.ts';
 import type { Args } from '../../resp/args.ts';
 import type { Handle } from '../../store/keyspace/database.ts';
@@ -26,6 +27,10 @@ const notNumbers = "ERR One or more scores can't be converted into double";
 const NO_BREAK_SPACE = 0xa0;
 /** Steps of a script for the buffers of a sort. */
 const SORT_STEPS = 200;
+/** Working memory for each element, beside its text. */
+const SORTED_ELEMENT_BYTES = 64;
+/** Bytes of BY's values, beyond that much for each element, that are copied without a search for equal elements. */
+const REPEATED_BYTES_MAX = 4 * MiB;
 
 const SORTED: ReadonlySet<ValueType> = new Set([ValueType.list, ValueType.set, ValueType.zset]);
 
@@ -124,7 +129,7 @@ function walk(
 
 /** Copies the elements that `walk` visits. */
 function gather(context: KeyReader, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
-  const texts = new Texts();
+  const texts = new Texts(to - from);
   walk(context.keyspace, key, from, to, isBackwards, ({ bytes, start, end }) => {
     context.visit(Steps.lookup + (end - start) * Steps.copiedByte);
     texts.add(bytes, start, end);
@@ -180,16 +185,32 @@ function byNumber(
   });
 }
 
+/** Returns, for each element, the position of the first one that equals it. */
+function firstEquals(elements: Texts): Uint32Array {
+  const firsts = new Uint32Array(elements.count);
+  let first = -1;
+  for (const at of sortedOrder(elements.count, (a, b) => elements.compare(a, b))) {
+    if (first < 0 || elements.compare(first, at) !== 0) first = at;
+    firsts[at] = first;
+  }
+  return firsts;
+}
+
 /** Sorts by text. Elements without one come first. */
 function byText(context: CommandContext, elements: Texts, by: Pattern | undefined, sign: number): Uint32Array {
   if (by === undefined) return sorted(context, elements, (a, b) => sign * elements.compare(a, b));
-  const texts = new Texts();
+  const texts = new Texts(elements.count);
   const isThere = new Uint8Array(elements.count);
+  let firsts: Uint32Array | undefined;
   for (let i = 0; i < elements.count; i++) {
     const { bytes, start, end } = by.valueFor(context, elements.at(i)) ?? { bytes: isThere, start: 0, end: 0 };
     isThere[i] = bytes === isThere ? 0 : 1;
     context.visit((end - start) * Steps.copiedByte);
-    texts.add(bytes, start, end);
+    // A list may name one long value any number of times.
+    if (texts.copiedBytes > REPEATED_BYTES_MAX + elements.count * SORTED_ELEMENT_BYTES)
+      firsts ??= firstEquals(elements);
+    if (firsts !== undefined && firsts[i]! < i) texts.repeat(firsts[i]!);
+    else texts.add(bytes, start, end);
   }
   return sorted(context, texts, (a, b) => sign * (isThere[a]! - isThere[b]! || texts.compare(a, b)));
 }
@@ -283,9 +304,8 @@ function store(
 
 /** Most values of GET patterns that a bound looks up, which takes seconds. */
 const GAUGED_VALUES_MAX = 2 ** 25;
-/** Working memory: Texts takes up to three times its bytes while it doubles, and an order has two arrays. */
+/** Most working memory for each byte of Texts, whose newest piece may be as large as all before it. */
 const TEXTS_FACTOR = 3;
-const SORTED_ELEMENT_BYTES = 64;
 
 /** Returns a reader that counts no hit and touches no key. An expired field counts with its value. */
 const readerOf = (gauge: Gauge): KeyReader => ({

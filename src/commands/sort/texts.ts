@@ -1,57 +1,93 @@
-// Any number of texts, outside the JavaScript heap, for SORT.
+// Any number of texts, outside the JavaScript heap, for SORT. They lie in pieces that never grow, so that the memory is
+// little more than their length.
+import { copyBytes } from '../../base/bytes.ts';
+import { KiB, MiB } from '../../base/limits.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
 
-const FIRST_BYTES = 4096;
 const FIRST_COUNT = 256;
+const FIRST_PIECE_BYTES = 4 * KiB;
+const PIECE_BYTES_MAX = MiB;
+/** Longest text that shares a piece, and so the most bytes that stay unused at the end of one. */
+const SHARING_BYTES_MAX = PIECE_BYTES_MAX / 8;
+/** Words of a text's place. */
+const [PIECE, START, END, WORDS] = [0, 1, 2, 3];
 
 export class Texts {
   count = 0;
+  /** Bytes that `add` has copied. */
+  copiedBytes = 0;
   /** Bytes that `compare` has found equal. */
   comparedBytes = 0;
-  #bytes = new Uint8Array(FIRST_BYTES);
-  /** End of each text, where the next begins. */
-  #ends = new Float64Array(FIRST_COUNT);
+  readonly #pieces = [new Uint8Array(FIRST_PIECE_BYTES)];
+  #places: Uint32Array;
+  /** Piece that takes the next short text, and its used length. */
+  #open = 0;
   #used = 0;
-  readonly #span: ByteSpan = { bytes: this.#bytes, start: 0, end: 0 };
+  readonly #span: ByteSpan = { bytes: this.#pieces[0]!, start: 0, end: 0 };
+
+  constructor(expectedCount = FIRST_COUNT) {
+    this.#places = new Uint32Array(Math.max(1, expectedCount) * WORDS);
+  }
 
   add(bytes: Uint8Array, start: number, end: number): void {
-    const used = this.#used + end - start;
-    if (used > this.#bytes.length) {
-      const larger = new Uint8Array(Math.max(used, 2 * this.#bytes.length));
-      larger.set(this.#bytes.subarray(0, this.#used));
-      this.#bytes = larger;
+    const pieces = this.#pieces;
+    const length = end - start;
+    this.copiedBytes += length;
+    if (length > SHARING_BYTES_MAX) return this.#place(pieces.push(copyBytes(bytes, start, end)) - 1, 0, length);
+    const openBytes = pieces[this.#open]!.length;
+    if (this.#used + length > openBytes) {
+      this.#open = pieces.push(new Uint8Array(Math.min(2 * Math.max(openBytes, length), PIECE_BYTES_MAX))) - 1;
+      this.#used = 0;
     }
-    if (this.count === this.#ends.length) {
-      const more = new Float64Array(2 * this.count);
-      more.set(this.#ends);
-      this.#ends = more;
+    pieces[this.#open]!.set(bytes.subarray(start, end), this.#used);
+    this.#place(this.#open, this.#used, this.#used + length);
+    this.#used += length;
+  }
+
+  /** Adds text `i` once more, without a copy. */
+  repeat(i: number): void {
+    const places = this.#places;
+    this.#place(places[i * WORDS + PIECE]!, places[i * WORDS + START]!, places[i * WORDS + END]!);
+  }
+
+  #place(piece: number, start: number, end: number): void {
+    const at = this.count++ * WORDS;
+    if (at === this.#places.length) {
+      const more = new Uint32Array(2 * at);
+      more.set(this.#places);
+      this.#places = more;
     }
-    this.#bytes.set(bytes.subarray(start, end), this.#used);
-    this.#ends[this.count++] = used;
-    this.#used = used;
+    this.#places[at + PIECE] = piece;
+    this.#places[at + START] = start;
+    this.#places[at + END] = end;
   }
 
   /** Reuses one object. */
   at(i: number): ByteSpan {
+    const places = this.#places;
     const span = this.#span;
-    span.bytes = this.#bytes;
-    span.start = i === 0 ? 0 : this.#ends[i - 1]!;
-    span.end = this.#ends[i]!;
+    span.bytes = this.#pieces[places[i * WORDS + PIECE]!]!;
+    span.start = places[i * WORDS + START]!;
+    span.end = places[i * WORDS + END]!;
     return span;
   }
 
   /** Compares byte by byte. */
   compare(i: number, j: number): number {
-    const bytes = this.#bytes;
-    let a = i === 0 ? 0 : this.#ends[i - 1]!;
-    let b = j === 0 ? 0 : this.#ends[j - 1]!;
-    const [aEnd, bEnd] = [this.#ends[i]!, this.#ends[j]!];
+    const places = this.#places;
+    const aBytes = this.#pieces[places[i * WORDS + PIECE]!]!;
+    const bBytes = this.#pieces[places[j * WORDS + PIECE]!]!;
+    let a = places[i * WORDS + START]!;
+    let b = places[j * WORDS + START]!;
+    const aEnd = places[i * WORDS + END]!;
+    const bEnd = places[j * WORDS + END]!;
     const from = a;
-    while (a < aEnd && b < bEnd && bytes[a] === bytes[b]) {
+    if (aBytes === bBytes && a === b) a = b = Math.min(aEnd, bEnd);
+    while (a < aEnd && b < bEnd && aBytes[a] === bBytes[b]) {
       a++;
       b++;
     }
     this.comparedBytes += a - from;
-    return a < aEnd && b < bEnd ? bytes[a]! - bytes[b]! : aEnd - a - (bEnd - b);
+    return a < aEnd && b < bEnd ? aBytes[a]! - bBytes[b]! : aEnd - a - (bEnd - b);
   }
 }

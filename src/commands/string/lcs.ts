@@ -1,6 +1,7 @@
-// Command LCS: the longest common subsequence of two strings. The table may take up to proto-max-bulk-len, as in Redis,
-// and is freed afterwards.
+// Command LCS: the longest common subsequence of two strings. Redis keeps a table of lengths, and refuses the command if
+// that exceeds proto-max-bulk-len. The same limit holds here, but only one row and one bit for each cell are kept.
 import { copyBytes } from '../../base/bytes.ts';
+import type { Handle } from '../../store/keyspace/database.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { integerClamped } from '../arguments.ts';
 import { Steps } from '../common/visits.ts';
@@ -12,6 +13,7 @@ import { stringsOf } from './values.ts';
 const notStrings = 'ERR The specified keys must contain string values';
 const lengthOrIndexes = 'ERR If you want both the length and indexes, please just use IDX.';
 const tableTooLarge = 'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len';
+/** Size of a cell in Redis's table. */
 const CELL_BYTES = 4;
 
 interface LcsOptions {
@@ -38,34 +40,66 @@ function parseOptions(context: CommandContext): LcsOptions | string {
   return options.length && options.indexes ? lengthOrIndexes : options;
 }
 
-/** Copies the string at argument `i`, empty if the key is missing. */
-function stringAt(context: CommandContext, i: number): Uint8Array | undefined {
-  const key = context.lookupRead(i);
-  if (key === 0) return new Uint8Array(0);
-  if (context.keyspace.type(key) !== ValueType.string) return undefined;
-  const span = stringsOf(context.keyspace).span(key);
-  context.visit((span.end - span.start) * Steps.copiedByte);
-  return copyBytes(span.bytes, span.start, span.end);
+interface Operand {
+  /** 0 for a missing key, which counts as an empty string. */
+  readonly key: Handle;
+  readonly length: number;
 }
 
-/** Cell i × (b.length + 1) + j is the length of the result for the first i bytes of a and j bytes of b. */
-function buildTable(a: Uint8Array, b: Uint8Array): Uint32Array {
-  const width = b.length + 1;
-  const table = new Uint32Array((a.length + 1) * width);
-  for (let i = 1; i <= a.length; i++) {
-    const row = i * width;
-    const above = row - width;
-    const byte = a[i - 1]!;
-    for (let j = 1; j <= b.length; j++) {
-      if (byte === b[j - 1]) table[row + j] = table[above + j - 1]! + 1;
-      else {
-        const up = table[above + j]!;
-        const left = table[row + j - 1]!;
-        table[row + j] = up > left ? up : left;
+/** Returns undefined if the key at argument `i` has another type. */
+function operandAt(context: CommandContext, i: number): Operand | undefined {
+  const key = context.lookupRead(i);
+  if (key === 0) return { key, length: 0 };
+  if (context.keyspace.type(key) !== ValueType.string) return undefined;
+  const length = stringsOf(context.keyspace).length(key);
+  context.visit(length * Steps.copiedByte);
+  return { key, length };
+}
+
+/** Returns both strings. The longer one may have hundreds of megabytes, so only the shorter one is copied. */
+function stringsFor(context: CommandContext, a: Operand, b: Operand): [Uint8Array, Uint8Array] {
+  if (a.length > b.length) return stringsFor(context, b, a).reverse() as [Uint8Array, Uint8Array];
+  if (a.length === 0) return [new Uint8Array(0), new Uint8Array(0)];
+  const strings = stringsOf(context.keyspace);
+  const span = strings.span(a.key);
+  const shorter = copyBytes(span.bytes, span.start, span.end);
+  const { bytes, start, end } = strings.span(b.key);
+  return [shorter, bytes.subarray(start, end)];
+}
+
+/** Result for every prefix of `a` and every prefix of `b`. The table has a row for each byte of the longer string. */
+class Table {
+  /** Length of the result for the whole strings. */
+  readonly length: number;
+  readonly #isRowOfA: boolean;
+  readonly #width: number;
+  /** One bit for each cell, set if the result is longer without the last byte of `a` than without that of `b`. */
+  readonly #turns: Uint8Array;
+
+  /** Without `keepsTurns`, only `length` is known. */
+  constructor(a: Uint8Array, b: Uint8Array, keepsTurns: boolean) {
+    const isRowOfA = (this.#isRowOfA = a.length >= b.length);
+    const [rows, columns] = isRowOfA ? [a, b] : [b, a];
+    const width = (this.#width = columns.length);
+    const turns = (this.#turns = new Uint8Array(keepsTurns ? Math.ceil((rows.length * width) / 8) : 0));
+    const lengths = new Int32Array(width);
+    for (let row = 0, cell = 0; row < rows.length; row++) {
+      const byte = rows[row]!;
+      for (let column = 0, left = 0, diagonal = 0; column < width; column++, cell++) {
+        const up = lengths[column]!;
+        if (keepsTurns && (isRowOfA ? up > left : left > up)) turns[cell >>> 3]! |= 1 << (cell & 7);
+        lengths[column] = left = byte === columns[column] ? diagonal + 1 : up > left ? up : left;
+        diagonal = up;
       }
     }
+    this.length = lengths.at(-1) ?? 0;
   }
-  return table;
+
+  /** Returns whether the way back from the first `i` bytes of `a` and `j` bytes of `b` drops a byte of `a`. */
+  dropsFromA(i: number, j: number): boolean {
+    const cell = this.#isRowOfA ? (i - 1) * this.#width + j - 1 : (j - 1) * this.#width + i - 1;
+    return (this.#turns[cell >>> 3]! & (1 << (cell & 7))) !== 0;
+  }
 }
 
 /** Run in both strings: a[aStart, aStart + length) and b[bStart, bStart + length). */
@@ -76,11 +110,10 @@ interface Match {
 }
 
 /** Walks the table from its end, with Redis's choices. The last run comes first. */
-function walk(a: Uint8Array, b: Uint8Array, table: Uint32Array): { bytes: Uint8Array; matches: Match[] } {
-  const width = b.length + 1;
+function walk(a: Uint8Array, b: Uint8Array, table: Table): { bytes: Uint8Array; matches: Match[] } {
   let i = a.length;
   let j = b.length;
-  let left = table[i * width + j]!;
+  let left = table.length;
   const bytes = new Uint8Array(left);
   const matches: Match[] = [];
   let run = 0;
@@ -94,7 +127,7 @@ function walk(a: Uint8Array, b: Uint8Array, table: Uint32Array): { bytes: Uint8A
     }
     if (run > 0) matches.push({ aStart: i, bStart: j, length: run });
     run = 0;
-    if (table[(i - 1) * width + j]! > table[i * width + j - 1]!) i--;
+    if (table.dropsFromA(i, j)) i--;
     else j--;
   }
   if (run > 0) matches.push({ aStart: i, bStart: j, length: run });
@@ -103,16 +136,17 @@ function walk(a: Uint8Array, b: Uint8Array, table: Uint32Array): { bytes: Uint8A
 
 function handleLcs(context: CommandContext): void {
   const { reply } = context;
-  const a = stringAt(context, 1);
-  const b = stringAt(context, 2);
-  if (a === undefined || b === undefined) return reply.error(notStrings);
+  const first = operandAt(context, 1);
+  const second = operandAt(context, 2);
+  if (first === undefined || second === undefined) return reply.error(notStrings);
   const options = parseOptions(context);
   if (typeof options === 'string') return reply.error(options);
-  const tableBytes = (a.length + 1) * (b.length + 1) * CELL_BYTES;
-  if (tableBytes > context.settings['proto-max-bulk-len']) return reply.error(tableTooLarge);
-  context.visit((a.length + 1) * (b.length + 1) * Steps.matchedByte);
-  const table = buildTable(a, b);
-  const length = table[table.length - 1]!;
+  const cells = (first.length + 1) * (second.length + 1);
+  if (cells * CELL_BYTES > context.settings['proto-max-bulk-len']) return reply.error(tableTooLarge);
+  context.visit(cells * Steps.matchedByte);
+  const [a, b] = stringsFor(context, first, second);
+  const table = new Table(a, b, !options.length);
+  const { length } = table;
   if (options.length) return reply.integer(length);
   const { bytes, matches } = walk(a, b, table);
   if (!options.indexes) return reply.bulk(bytes, 0, bytes.length);
