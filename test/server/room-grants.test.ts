@@ -252,6 +252,23 @@ test('reads of consumer groups come to an end above the ceiling', () => {
   expect(usedBytes(node)).toBeLessThan(CEILING_BYTES + 10 * MiB);
 });
 
+test.each([
+  ['the ceiling', [], true],
+  ['the ceiling, below maxmemory', ['--maxmemory', '100mb'], true],
+  ['maxmemory', ['--maxmemory', '6mb'], false],
+])("a script's refusal has Redis's words, and names memory-limit only for the ceiling: %s", (_limit, more, isNamed) => {
+  const node = leader(...LIMIT, ...more);
+  const script = "return redis.call('COPY', 'template', 'refused')";
+  ask(node, ...copies(20));
+  const replies = ask(node, ['EVAL', script, '0']);
+  ask(node, ['EVAL', "redis.call('DEL', 'none') for i = 1, 2 do redis.call('COPY', 'template', i) end", '0']);
+  replies.push(...ask(node, ['EVAL', script, '0'], ['EVAL', `#!lua\n${script}`, '0']));
+  expect(
+    replies.map((reply) => [/^-OOM .* used memory > 'maxmemory'/.test(reply), reply.includes('memory-limit')]),
+  ).toEqual(replies.map(() => [true, isNamed]));
+  expect(replies).toHaveLength(3);
+});
+
 test('a script drains a queue far above a limit that was lowered', () => {
   const node = leader();
   ask(node, ...copies(20), 'RPUSH jobs a', 'CONFIG SET memory-limit 256mb');

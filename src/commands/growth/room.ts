@@ -169,6 +169,15 @@ export class Room implements MachinePart, State {
     return undefined;
   }
 
+  /** Returns whether the last grant found less room under the ceiling than under any other limit of this database. */
+  isCeilingTightest(db: number): boolean {
+    const ceiling = this.accountOf(CEILING);
+    if (ceiling === undefined) return false;
+    return this.accounts.every(
+      (each) => each.scope < MAXMEMORY || !covers(each, db) || each.roomBytes > ceiling.roomBytes,
+    );
+  }
+
   /** Takes the leader's grant, unless another one has overtaken it. */
   grant({ basis, answeredIndex, accounts }: Grant): void {
     if (basis !== this.grants) return;
