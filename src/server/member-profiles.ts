@@ -35,7 +35,7 @@ export interface Profile {
   /** Member's wall time when it started, or changed the profile. */
   readonly sinceMs: number;
   readonly ceilingBytes?: number | undefined;
-  /** Set by a member with a tier: a TierLimit. */
+  /** Reason for the ceiling: a TierLimit, or `largest-value` if that lowers it. */
   readonly ceilingLimit?: string | undefined;
   /** Set while fragmentation lowers `ceilingBytes`: the ceiling without it. */
   readonly usualCeilingBytes?: number | undefined;

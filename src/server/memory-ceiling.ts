@@ -71,7 +71,7 @@ export class MemoryCeiling {
   /** Memory that this node can spare for a script (script-ceiling.ts); 0: all of `script-bytes-max`. */
   ownScriptBytes = 0;
   /** Most data that this node can hold, which it tells the other members; 0: no limit. */
-  own: Ceiling & { readonly limit?: TierLimit } = { bytes: 0 };
+  own: Ceiling & { readonly limit?: TierLimit | 'largest-value' } = { bytes: 0 };
   /** Lowest such figure, and the name of its member; 0 and '': none. */
   lowest: Ceiling & { readonly member: string; readonly limit?: string | undefined } = {
     bytes: 0,
@@ -89,6 +89,8 @@ export class MemoryCeiling {
   /** Memory limit (0: none) and snapshotter at the last `renew`. */
   #limitBytes = 0;
   #snapshotter: SnapshotterBeside = 'none';
+  /** True if `ownBytes` would be higher without the memory in which the snapshotter checks the largest value. */
+  #isLoweredByValue = false;
   #readMs = -Infinity;
   #loweredMs = -Infinity;
   readonly #warnedMs = { memory: -Infinity, disk: -Infinity, holes: -Infinity };
@@ -152,7 +154,12 @@ export class MemoryCeiling {
   get #checkBytes(): number {
     const { machine } = this.#server.engine;
     if (!machine.bootstrapped) return this.#reservedBytes;
-    return machine.keyspace.largestLoadBytes + 2 * (machine.ids.bytes - (machine.ids.bytes % LARGE_UNIT_BYTES));
+    return machine.keyspace.largestLoadBytes + this.#idsCheckBytes;
+  }
+
+  get #idsCheckBytes(): number {
+    const { machine } = this.#server.engine;
+    return machine.bootstrapped ? 2 * (machine.ids.bytes - (machine.ids.bytes % LARGE_UNIT_BYTES)) : 0;
   }
 
   /** Memory that this node can still take beside writes that are under way; Infinity without a ceiling. */
@@ -219,7 +226,8 @@ export class MemoryCeiling {
     if (this.lowest.usualBytes !== undefined)
       return 'try again once it has defragmented, which waits for snapshots, or has fewer connections';
     if (this.needsVacantBytes) return 'try again once the indexes have been filled anew';
-    return this.#evictsAboveCeiling ? 'lower maxmemory to it so that keys are evicted' : 'delete data';
+    if (this.#evictsAboveCeiling) return 'lower maxmemory to it so that keys are evicted';
+    return this.lowest.limit === 'largest-value' ? 'delete or split that value, delete other data' : 'delete data';
   }
 
   get #name(): string {
@@ -228,6 +236,8 @@ export class MemoryCeiling {
     if (usualBytes !== undefined)
       return `the memory ceiling of node ${member} (${size}, lowered by fragmentation or connections)`;
     if (limit === 'tier-disk') return `the ceiling of the tier's disk on node ${member} (${size})`;
+    if (limit === 'largest-value')
+      return `the memory ceiling of node ${member} (${size}, lowered by the largest value, which its snapshotter must be able to load)`;
     const why = limit === 'tier-memory' ? ' of data, with all that can go to its tier' : '';
     return `the memory ceiling of node ${member} (${size}${why})`;
   }
@@ -269,6 +279,8 @@ export class MemoryCeiling {
         );
     }
     this.ownBytes = ceilingBytes;
+    this.#isLoweredByValue =
+      ceilingBytes < ceilingBytesOf(limitBytes, snapshotter, this.#idsCheckBytes, config.values.maxclients);
     this.#limitBytes = limitBytes;
     this.#snapshotter = snapshotter;
     this.room.setCeiling(ceilingBytes, limitBytes);
@@ -321,7 +333,8 @@ export class MemoryCeiling {
     const { engine, options } = this.#server;
     const { machine } = engine;
     const { tier } = machine.definition;
-    if (tier === undefined) return { bytes: this.ownBytes };
+    if (tier === undefined)
+      return this.#isLoweredByValue ? { bytes: this.ownBytes, limit: 'largest-value' } : { bytes: this.ownBytes };
     tier.memoryBytes = tierMemoryOf(options.config.values['tier-memory'], this.ownBytes, this.#otherBytes);
     const diskBytes = diskCeilingOf(tier, this.#tierCapacityBytes);
     if (!machine.bootstrapped) return { bytes: diskBytes, limit: 'tier-disk' };

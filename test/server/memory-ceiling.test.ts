@@ -104,6 +104,20 @@ test('the ceiling leaves a snapshotter room to check the largest value, while th
   expect(after(`JSON.SET document $ "${'v'.repeat(8 * MiB)}"`)).toBe(490);
 });
 
+test('the error names the largest value while that lowers the ceiling, also of another member', () => {
+  ManualNode.serverOptions = { groupMemoryBytes: () => 400 * MiB, hasSnapshotter: true };
+  const node = ManualNode.leader();
+  ask(node, `SETRANGE long ${30 * MiB} x`);
+  node.clock.pass(200);
+  expect(ask(node, 'SET a b')).toMatch(/^-OOM .* node n1 \(25 MiB, lowered by the largest value.*split that value/);
+  expect(node.server.profiles.of(1)?.ceilingLimit).toBe('largest-value');
+  ask(node, 'DEL long');
+  node.clock.pass(200);
+  expect(node.server.ceiling.error).toMatch(/ node n1 \(54 MiB\): delete data/);
+  deliver(node, 2, { id: 2, sinceMs: 1, ceilingBytes: MiB, ceilingLimit: 'largest-value' });
+  expect(node.server.ceiling.error).toMatch(/ node n2 \(1 MiB, lowered by the largest value/);
+});
+
 test('a memory-limit without its unit is refused', () => {
   expect(() => ManualNode.leader('--memory-limit', '400')).toThrow(/memory-limit: 400 bytes hold no node/);
   expect(ask(ManualNode.leader(), 'CONFIG SET memory-limit 400')).toMatch(/^-ERR .*400 bytes hold no node/);
