@@ -11,6 +11,7 @@ import { ASSERTS_DURATIONS, ONLY_TIER } from '../lib/tiers.ts';
 import { startCluster } from './lib/cluster.ts';
 import { statusBytes } from './lib/process-status.ts';
 import { ErrorReply } from './lib/resp.ts';
+import { until } from './lib/until.ts';
 
 const LIMIT_BYTES = 400 * MiB;
 const SCALE_BYTES = 3 * MiB;
@@ -74,7 +75,9 @@ test(
     for (const { name, setup, call } of growingCases(new Prng(seed), SCALE_BYTES)) {
       if (number++ % STRIDE !== 0 && refusals > 0) continue;
       const where = `${name}, case ${number - seed} of seed ${seed}`;
-      await client.ask('FLUSHDB', 'SYNC');
+      await until('a leader to take FLUSHDB', () => client.ask('FLUSHDB', 'SYNC'));
+      // Until then `used_memory` includes the deleted data, and the case would get their room too.
+      await until('the deleted data to be freed', async () => (await figure('lazyfree_pending_objects')) === 0);
       if (setup.length > 0) await client.pipeline(setup.map(textsOf));
       await fillUpTo(ROOM_BYTES);
       const replies = (await Promise.all(clients.map((each, node) => each.pipeline(repeated(call, node))))).flat();
@@ -86,7 +89,12 @@ test(
       refusals += errors.filter((text) => text.startsWith('OOM ')).length;
       successes += replies.length - errors.length;
       // These reads also wait until each node has applied all that the others have answered.
-      expect(new Set(await Promise.all(clients.map((each) => each.ask('DBSIZE')))).size, where).toBe(1);
+      const mayStillCommit = errors.some((text) => text.startsWith('UNCERTAIN'));
+      const sizes = await until(`every node to tell its size after ${where}`, async () => {
+        const told = new Set(await Promise.all(clients.map((each) => each.ask('DBSIZE'))));
+        return (told.size === 1 || !mayStillCommit) && told;
+      });
+      expect(sizes.size, where).toBe(1);
       const excessBytes = excessBytesOf(ceilingBytes) + ENTRY_SLACK_BYTES;
       expect(await figure('used_memory'), where).toBeLessThan(ceilingBytes + excessBytes);
       for (const node of cluster.nodes)
