@@ -73,7 +73,7 @@ class Table {
   readonly length: number;
   readonly #isRowOfA: boolean;
   readonly #width: number;
-  /** One bit for each cell, set if the result is longer without the last byte of `a` than without that of `b`. */
+  /** Bit for each cell, set if the result is longer without the last byte of `a` than without that of `b`. */
   readonly #turns: Uint8Array;
 
   /** Without `keepsTurns`, only `length` is known. */
