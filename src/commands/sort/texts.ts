@@ -9,8 +9,8 @@ const FIRST_PIECE_BYTES = 4 * KiB;
 const PIECE_BYTES_MAX = MiB;
 /** Longest text that shares a piece, and so the most bytes that stay unused at the end of one. */
 const SHARING_BYTES_MAX = PIECE_BYTES_MAX / 8;
-/** Words of a text's place. */
-const [PIECE, START, END, WORDS] = [0, 1, 2, 3];
+/** Fields of a text's place. */
+const [PIECE, START, END, FIELDS] = [0, 1, 2, 3];
 
 export class Texts {
   count = 0;
@@ -26,7 +26,7 @@ export class Texts {
   readonly #span: ByteSpan = { bytes: this.#pieces[0]!, start: 0, end: 0 };
 
   constructor(expectedCount = FIRST_COUNT) {
-    this.#places = new Uint32Array(Math.max(1, expectedCount) * WORDS);
+    this.#places = new Uint32Array(Math.max(1, expectedCount) * FIELDS);
   }
 
   add(bytes: Uint8Array, start: number, end: number): void {
@@ -47,11 +47,11 @@ export class Texts {
   /** Adds text `i` once more, without a copy. */
   repeat(i: number): void {
     const places = this.#places;
-    this.#place(places[i * WORDS + PIECE]!, places[i * WORDS + START]!, places[i * WORDS + END]!);
+    this.#place(places[i * FIELDS + PIECE]!, places[i * FIELDS + START]!, places[i * FIELDS + END]!);
   }
 
   #place(piece: number, start: number, end: number): void {
-    const at = this.count++ * WORDS;
+    const at = this.count++ * FIELDS;
     if (at === this.#places.length) {
       const more = new Uint32Array(2 * at);
       more.set(this.#places);
@@ -66,21 +66,21 @@ export class Texts {
   at(i: number): ByteSpan {
     const places = this.#places;
     const span = this.#span;
-    span.bytes = this.#pieces[places[i * WORDS + PIECE]!]!;
-    span.start = places[i * WORDS + START]!;
-    span.end = places[i * WORDS + END]!;
+    span.bytes = this.#pieces[places[i * FIELDS + PIECE]!]!;
+    span.start = places[i * FIELDS + START]!;
+    span.end = places[i * FIELDS + END]!;
     return span;
   }
 
   /** Compares byte by byte. */
   compare(i: number, j: number): number {
     const places = this.#places;
-    const aBytes = this.#pieces[places[i * WORDS + PIECE]!]!;
-    const bBytes = this.#pieces[places[j * WORDS + PIECE]!]!;
-    let a = places[i * WORDS + START]!;
-    let b = places[j * WORDS + START]!;
-    const aEnd = places[i * WORDS + END]!;
-    const bEnd = places[j * WORDS + END]!;
+    const aBytes = this.#pieces[places[i * FIELDS + PIECE]!]!;
+    const bBytes = this.#pieces[places[j * FIELDS + PIECE]!]!;
+    let a = places[i * FIELDS + START]!;
+    let b = places[j * FIELDS + START]!;
+    const aEnd = places[i * FIELDS + END]!;
+    const bEnd = places[j * FIELDS + END]!;
     const from = a;
     if (aBytes === bBytes && a === b) a = b = Math.min(aEnd, bEnd);
     while (a < aEnd && b < bEnd && aBytes[a] === bBytes[b]) {
