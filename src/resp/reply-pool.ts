@@ -9,6 +9,8 @@ export const REPLY_CHUNK_BYTES_MAX = 64 * KiB;
 /** Most bytes of free buffers kept of each size. */
 const KEPT_BYTES_MAX = 8 * MiB;
 
+const REMEDY = 'ask for less at a time, try again when other replies have left, or give the node more memory';
+
 /** Thrown if a reply would take more memory than one client may have. */
 export class ReplyTooLong extends Error {
   override readonly name = 'ReplyTooLong';
@@ -27,7 +29,7 @@ export class ReplyPool {
   allow(bytes: number): void {
     if (bytes <= REPLY_CHUNK_BYTES_MAX) return;
     const bytesMax = this.#replyBytesMax();
-    if (bytes > bytesMax) throw new ReplyTooLong(`a reply is longer than ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw new ReplyTooLong(`a reply is longer than ${bytesMax} bytes; ${REMEDY}`);
   }
 
   /** Returns a buffer with room for `bytesMin` and arbitrary contents. */

@@ -382,7 +382,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.#silence(session);
     const client = { client: session.socket.remoteAddr, id: session.clientId };
     if (thrown instanceof ReplyTooLong)
-      this.log.warn({ ...client, reason: thrown.message }, 'closing a client whose reply is too long');
+      this.log.warn(
+        { ...client, reason: thrown.message },
+        'closing a client whose reply is too long; let its writes return less, or raise memory-limit',
+      );
     else
       this.log.error(
         { ...client, error: thrown instanceof Error ? thrown.stack : String(thrown) },

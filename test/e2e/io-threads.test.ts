@@ -83,7 +83,8 @@ test('a client that asks for 200 MB and reads nothing costs its buffers, until i
   });
   await client.ask('SET', 'large', 'x'.repeat(2 * MiB));
   greedy.pause();
-  greedy.write(encodeCommand(['GET', 'large']).repeat(100));
+  // Only a client that still sends gets so much.
+  greedy.write(encodeCommand(['GET', 'large']).repeat(100) + encodeCommand(['PING']).repeat(50_000));
   const held = async (): Promise<number> =>
     Math.max(
       ...[...((await client.ask('CLIENT', 'LIST')) as string).matchAll(/ omem=(\d+)/g)].map(([, bytes]) =>

@@ -139,7 +139,8 @@ describe('a reply that cannot be written', () => {
       resp(['EVAL_RO', 'return {1, {2}}', '0']),
       resp(['PING']),
     );
-    const error = '-ERR a reply is longer than 200000 bytes\r\n';
+    const error =
+      '-ERR a reply is longer than 200000 bytes; ask for less at a time, try again when other replies have left, or give the node more memory\r\n';
     expect(client.take()).toBe(`${error}${error}*2\r\n:1\r\n*1\r\n:2\r\n+PONG\r\n`);
   });
 });

@@ -12,6 +12,14 @@
 /** Address of a client that has reset its connection before the node accepted it. */
 export const UNKNOWN_ADDRESS = '?:0';
 
+/** Bytes that the kernel holds for a connection. */
+export interface KernelQueues {
+  /** Bytes that have arrived, and that this process has not read. */
+  readonly inputBytes: number;
+  /** Bytes that were written, and that the client's side has not taken. */
+  readonly outputBytes: number;
+}
+
 export interface ClientSocket {
   /** Number for CLIENT ID, ascending and unique in this process. */
   readonly id: number;
@@ -37,6 +45,8 @@ export interface ClientSocket {
   readonly bufferedBytes: number;
   /** Bytes of the current write that the kernel has not taken yet; falls while the client reads. */
   readonly sendingBytes: number;
+  /** Costs two system calls. Returns undefined if the system does not tell. */
+  kernelQueues?(): KernelQueues | undefined;
   /** True once `end` or `destroy` was called or the connection failed: further writes are dropped. */
   readonly closing: boolean;
   /** Sends bytes[0, end), which may be reused at once: what the kernel does not take is copied. For short replies. */

@@ -1,17 +1,20 @@
 // Limits the memory of connections. Tells the budget (connection-budget.ts) what each one holds, decides who may make
-// more replies, and closes clients: those that hold memory without progress while others wait for it, and those beyond
-// client-output-buffer-limit or maxmemory-clients.
+// more replies, and closes clients: those that hold memory without progress while others wait for it, those in a
+// deadlock, and those beyond client-output-buffer-limit or maxmemory-clients.
 //
-// While a client's replies pile up, its input waits, so that a client that reads as it sends costs little, however much
-// it asks for. But one that sends all its commands before it reads would wait forever: so if a client takes nothing for
-// a moment, its output allowance doubles, as far as the budget goes.
+// While a client's replies pile up, its input waits, so that a client that reads slowly, or pauses, costs little,
+// however much it asks for. But one that sends all its commands before it reads would wait forever. So a client that
+// takes nothing for a moment while more of its input waits in the kernel is a *late reader*: its output allowance
+// doubles, as far as the budget goes. A single late reader may also borrow the memory that the process really has free.
 //
 // What must hold:
-// - Only clients that don't read have more than OUTPUT_ALLOWANCE_BYTES of unsent replies.
+// - Only late readers have more than OUTPUT_ALLOWANCE_BYTES of unsent replies.
+// - No client is closed for its own wait, except in a deadlock. A client that can go on by reading waits for nobody.
 // - The budget closes no client for its input while that client sends, or waits for this node.
 // - The data come first: connections give back what they have borrowed as the data grow.
 // - The cron looks only at connections with unsent replies or a reservation, until a limit is exceeded.
 import { KiB, MiB, REPLY_BYTES_MAX, REPLY_BYTES_MIN } from '../../base/limits.ts';
+import { AT_REST, UNDER_LOAD } from '../../base/memory-needs.ts';
 import type { ServerHost } from '../host.ts';
 import { ResidentMemory } from '../resident-memory.ts';
 import { keptBytesOf, memoryOf } from './client-info.ts';
@@ -33,12 +36,19 @@ type Host = Pick<
   | 'sessions'
   | 'stats'
   | 'tracking'
-> & { readonly gates: { heldBy(name: string): ReadonlySet<unknown>; wake(name: string): void } };
+> & {
+  readonly gates: { heldBy(name: string): ReadonlySet<unknown>; wake(name: string): void };
+  readonly replyTurns: { readonly waiting: ReadonlySet<unknown> };
+};
 
 /** Initial limit of unsent bytes above which a connection's input waits. */
 export const OUTPUT_ALLOWANCE_BYTES = 16 * MiB;
 /** Time without progress after which a client may be closed, if others wait for its memory. */
 export const STUCK_MS = 3000;
+/** Time without progress after which a client is closed that cannot be read until it reads, and still sends. */
+export const DEADLOCK_MS = 60_000;
+/** Input in the kernel from which its client may be stuck in sending. A Unix socket is full after 278 short writes. */
+const SENDING_BYTES_MIN = KiB;
 /** Input that counts as progress. Single bytes must not keep a reservation. */
 const PROGRESS_BYTES = 16 * KiB;
 /** Share of the machine's memory that is the budget of a node without a memory limit. */
@@ -54,20 +64,27 @@ const CHECK_BYTES = 64 * MiB;
 /** Resident memory that is left to load when replies begin to wait, and when clients are closed. */
 const SPARE_BYTES_FOR_REPLIES = 96 * MiB;
 const SPARE_BYTES_MIN = 24 * MiB;
+/** Resident memory that a loan leaves: what the snapshotter adds while it follows the log, and the writes under way. */
+const SPARE_BYTES_FOR_LOAN = UNDER_LOAD.snapshotterBytes - AT_REST.snapshotterBytes + 8 * MiB;
 /** Growth of the data that renews the budget before the next cron. */
 const DATA_GROWTH_BYTES = 16 * MiB;
 
-const BUDGET_NAME = 'the budget of connections';
+/** Limit that all clients together may exceed, with what an operator can do about it. */
+const BUDGET_LIMIT = 'the budget of connections; let clients read faster or ask for less, or raise memory-limit';
+const CLIENTS_LIMIT = 'maxmemory-clients; let clients read faster or ask for less, or raise that directive';
 
 /** State of a connection at its last progress. */
 interface Progress {
   inputBytes: number;
   takenBytes: number;
   sendingBytes: number;
+  kernelBytes: number;
   /** Time since then, counted in runs of the cron, so that a stall of this node does not count. */
   idleMs: number;
   /** True if the client had to read at the last cron. */
   hadToRead: boolean;
+  /** True if the client had unread replies at the last cron, and may be unable to read before it has sent more. */
+  isSending: boolean;
 }
 
 export class ClientMemory {
@@ -86,7 +103,9 @@ export class ClientMemory {
   #grownBytes = 0;
   /** Connections whose replies have waited for the budget since the last cron, and in the period before. */
   #shortOfRoom = new Set<Holding>();
-  #wereShortOfRoom = 0;
+  #wereShortOfRoom = new Set<Holding>();
+  /** Number of late readers at the last cron. */
+  #lateReaders = 0;
 
   constructor(server: Host, machineBytes: number) {
     this.#server = server;
@@ -138,6 +157,13 @@ export class ClientMemory {
       leastBytes + ceiling.replyBytesBeside(Infinity),
       possibleBytes + this.#keptBytes + resident.garbageBytes - SPARE_BYTES_MIN,
     );
+    // The formula keeps memory for a load that is seldom there. The loan ends before reads would get errors.
+    const lends = this.#lateReaders === 1 && possibleBytes < Infinity;
+    const lentBytesMax = lends
+      ? Math.min(this.roomBytes - this.#keptBytes - EXCESS_BYTES_MIN / 2, possibleBytes - SPARE_BYTES_FOR_LOAN)
+      : 0;
+    budget.outputBytesMax = Math.max(budget.outputBytesMax, lentBytesMax);
+    budget.loanBytes = Math.max(0, lentBytesMax - budget.limitBytes);
   }
 
   /** Takes borrowed memory back as soon as the data have grown. Until the next `cron` they might take all of it. */
@@ -172,7 +198,15 @@ export class ClientMemory {
     const { holding, traffic } = session;
     holding.isWatched = true;
     const { inputBytes } = traffic;
-    this.#watched.set(session, { inputBytes, takenBytes: -1, sendingBytes: -1, idleMs: 0, hadToRead: false });
+    this.#watched.set(session, {
+      inputBytes,
+      takenBytes: -1,
+      sendingBytes: -1,
+      kernelBytes: -1,
+      idleMs: 0,
+      hadToRead: false,
+      isSending: false,
+    });
   }
 
   /** Returns whether a connection must send some of its `bytes` of replies before it makes another. */
@@ -183,21 +217,16 @@ export class ClientMemory {
     const { holding } = session;
     // One apply may run the reads of all connections, so each must see what the others have made.
     if (bytes > holding.outputBytes && !holding.hasLeft) budget.count(holding, holding.inputBytes, bytes);
-    const readsLate = session.outputAllowance > OUTPUT_ALLOWANCE_BYTES;
-    if (readsLate ? !budget.isUsed : budget.hasRoomForReplies) return false;
-    this.lacksRoom(holding);
-    return true;
-  }
-
-  /** Notes that a connection's reply waits for the budget. Clients that keep it without progress are then closed. */
-  lacksRoom(holding: Holding): void {
+    if (readsLate(session) ? !budget.isUsed : budget.hasRoomForReplies) return false;
     this.#shortOfRoom.add(holding);
+    return true;
   }
 
   /** Number of connections that wait for the budget. */
   get waiting(): number {
-    const shortOfRoom = Math.max(this.#shortOfRoom.size, this.#wereShortOfRoom);
-    return this.budget.waiting + shortOfRoom + this.#server.gates.heldBy('budget').size;
+    const { gates, replyTurns } = this.#server;
+    const shortOfRoom = Math.max(this.#shortOfRoom.size, this.#wereShortOfRoom.size);
+    return this.budget.waiting + shortOfRoom + replyTurns.waiting.size + gates.heldBy('budget').size;
   }
 
   /**
@@ -213,7 +242,8 @@ export class ClientMemory {
     if (!session.closing) this.#server.stats.events.outputLimitCloses++;
     this.#server.log.warn(
       { client: socket.remoteAddr, id, bytes },
-      'closing a client that exceeded client-output-buffer-limit',
+      'closing a client that exceeded client-output-buffer-limit, or the memory for all replies; let it read faster or ' +
+        'ask for less, or raise that directive or memory-limit',
     );
     session.close();
     return true;
@@ -221,7 +251,8 @@ export class ClientMemory {
 
   /** Returns whether a connection has piled up so many replies within one apply that it may make no more. */
   isOverrun(session: SessionView): boolean {
-    if (session.unsentBytes + session.socket.bufferedBytes > this.replyBytesMax) return true;
+    const grantedBytes = session.outputAllowance - OUTPUT_ALLOWANCE_BYTES;
+    if (session.unsentBytes + session.socket.bufferedBytes > this.replyBytesMax + grantedBytes) return true;
     // Reads get errors before the room is gone, so that the writes between them keep their connection.
     return this.#replyRoomBytes < EXCESS_BYTES_MIN / 4;
   }
@@ -233,7 +264,7 @@ export class ClientMemory {
   closesForReplies(session: SessionView): boolean {
     this.count(session, session.holding.inputBytes);
     if (this.#replyRoomBytes >= 0 || session.noEvict || session.closing) return false;
-    this.#closeAsLargest(session, session.holding.outputBytes, this.roomBytes, BUDGET_NAME);
+    this.#closeAsLargest(session, session.holding.outputBytes, this.roomBytes, BUDGET_LIMIT);
     this.#forget(session);
     return true;
   }
@@ -250,12 +281,17 @@ export class ClientMemory {
     const { budget } = this;
     this.#renewAndEnforce();
     const tickMs = 1000 / this.#server.options.config.values.hz;
-    for (const [session, progress] of this.#watched) this.#review(session, progress, tickMs);
+    let lateReaders = 0;
+    for (const [session, progress] of this.#watched) {
+      this.#review(session, progress, tickMs);
+      if (readsLate(session)) lateReaders++;
+    }
+    this.#lateReaders = lateReaders;
     if (this.#wantedBytes > 0 && budget.usedBytes + this.#keptBytes > this.#wantedBytes)
-      this.#evict(this.#wantedBytes, (session) => memoryOf(session, this.#server), 'maxmemory-clients');
+      this.#evict(this.#wantedBytes, (session) => memoryOf(session, this.#server), CLIENTS_LIMIT);
     if (this.waiting > 0) this.#closeStuck();
-    this.#wereShortOfRoom = this.#shortOfRoom.size;
-    if (this.#wereShortOfRoom > 0) this.#shortOfRoom = new Set();
+    [this.#wereShortOfRoom, this.#shortOfRoom] = [this.#shortOfRoom, this.#wereShortOfRoom];
+    this.#shortOfRoom.clear();
     if (!budget.isCrowded) this.#server.gates.wake('budget');
   }
 
@@ -269,18 +305,27 @@ export class ClientMemory {
       this.#watched.delete(session);
       return;
     }
-    // A write counts as buffered until its end, so only `sendingBytes` shows progress within it.
+    // A write counts as buffered until its end. `sendingBytes` shows progress within it, and the kernel shows it sooner.
     const takenBytes = traffic.outputBytes - bufferedBytes;
-    const hasRead = takenBytes !== progress.takenBytes || sendingBytes !== progress.sendingBytes;
+    const kernel = bufferedBytes > 0 ? socket.kernelQueues?.() : undefined;
+    const kernelBytes = kernel?.outputBytes ?? 0;
+    const hasRead =
+      takenBytes !== progress.takenBytes ||
+      sendingBytes !== progress.sendingBytes ||
+      kernelBytes !== progress.kernelBytes;
+    progress.kernelBytes = kernelBytes;
+    progress.isSending = bufferedBytes > 0 && (kernel?.inputBytes ?? Infinity) >= SENDING_BYTES_MIN;
     const hasSent = traffic.inputBytes - progress.inputBytes >= PROGRESS_BYTES;
     progress.takenBytes = takenBytes;
     progress.sendingBytes = sendingBytes;
     if (hasSent) progress.inputBytes = traffic.inputBytes;
     const isExcused = bufferedBytes === 0 && this.#waitsForNode(session);
     progress.idleMs = hasRead || hasSent || isExcused ? 0 : progress.idleMs + tickMs;
+    const isDeadlocked = progress.isSending && (session.waitsForReader || this.#awaitsTurn(session));
+    if (isDeadlocked && progress.idleMs >= DEADLOCK_MS && !session.noEvict) return this.#close(session, 'deadlock');
     const { hadToRead } = progress;
     progress.hadToRead = session.waitsForReader && !session.closing && !this.closesForOutput(session);
-    if (!progress.hadToRead || !hadToRead || hasRead || bufferedBytes === 0) return;
+    if (!progress.hadToRead || !hadToRead || hasRead || !progress.isSending) return;
     progress.hadToRead = false;
     session.allowOutput(Math.min(2 * session.outputAllowance, Math.max(this.roomBytes, 2 * OUTPUT_ALLOWANCE_BYTES)));
   }
@@ -291,19 +336,36 @@ export class ClientMemory {
     return session.input.waitsForNode || !session.order.idle;
   }
 
+  /** Returns whether the session waits in a queue for memory, for a long command or a long reply. */
+  #awaitsTurn(session: SessionView): boolean {
+    return session.holding.wantedBytes > 0 || this.#server.replyTurns.waiting.has(session);
+  }
+
+  /** Returns a test of whether another connection than a given one cannot go on until replies have left. */
+  #othersWait(): (session: SessionView) => boolean {
+    const senders = new Set<SessionView>();
+    for (const [session, { isSending }] of this.#watched) {
+      const isShort = this.#shortOfRoom.has(session.holding) || this.#wereShortOfRoom.has(session.holding);
+      if (isSending && isShort && readsLate(session) && !this.#awaitsTurn(session)) senders.add(session);
+    }
+    const waiting = this.budget.waiting + this.#server.replyTurns.waiting.size + senders.size;
+    return (session) => waiting > Number(senders.has(session) || this.#awaitsTurn(session));
+  }
+
   /** Closes clients without progress, if it is their memory that others wait for. */
   #closeStuck(): void {
     const { budget } = this;
-    const stuck: SessionView[] = [];
+    let stuck: SessionView[] = [];
     for (const [session, { idleMs }] of this.#watched) if (idleMs >= STUCK_MS && !session.noEvict) stuck.push(session);
     if (stuck.length === 0) return;
+    stuck = stuck.filter(this.#othersWait());
     const { favoured } = budget;
     if (budget.queued > 0) {
       const shared = stuck.filter(({ holding }) => holding !== favoured);
       // Large reservations, and the input behind blocking commands, may keep half of the shared part.
       const reservedOf = ({ holding }: SessionView): number => holding.reservedBytes;
       this.#closeLargest(shared, reservedOf, sumOf(shared, reservedOf) - budget.sharedBytesMax / 2);
-      for (const session of stuck) if (session.holding === favoured) this.#closeForOthers(session);
+      for (const session of stuck) if (session.holding === favoured) this.#close(session, 'others wait');
     }
     if (budget.hasRoomForReplies) return;
     const unreadOf = ({ holding }: SessionView): number =>
@@ -317,17 +379,21 @@ export class ClientMemory {
     for (const session of sessions.sort((a, b) => bytesOf(b) - bytesOf(a))) {
       if (wantedBytes <= 0) return;
       wantedBytes -= bytesOf(session);
-      this.#closeForOthers(session);
+      this.#close(session, 'others wait');
     }
   }
 
-  #closeForOthers(session: SessionView): void {
+  #close(session: SessionView, reason: 'deadlock' | 'others wait'): void {
     const { clientId: id, holding, socket } = session;
     const { inputBytes, outputBytes, reservedBytes } = holding;
     this.#server.stats.evictedClients++;
     this.#server.log.warn(
       { client: socket.remoteAddr, id, inputBytes, reservedBytes, outputBytes, budgetBytes: this.budget.limitBytes },
-      'closing a client that holds memory without progress while the budget of connections is used',
+      reason === 'deadlock'
+        ? 'closing a client whose pipeline does not fit: it still sends, and reads no reply; send shorter pipelines, ' +
+            'read while sending, or raise memory-limit'
+        : 'closing a client that holds memory without progress while others wait for it; let it read its replies and ' +
+            'finish its commands without pauses, or raise memory-limit',
     );
     // A session that has ended in order keeps its socket until the client has read the last reply.
     if (session.closing) socket.destroy();
@@ -361,7 +427,10 @@ export class ClientMemory {
 
   /** Length above which the next reply is refused while it is written. Unsent replies may have taken its memory. */
   get nextReplyBytesMax(): number {
-    const freeBytes = this.#residentRoomBytes - this.budget.outputBytes - this.#keptBytes;
+    // The room changes with each look at the resident size, and shorter replies are never refused. Without a margin
+    // for both, a reply that just fits would have its client closed a moment later.
+    const marginBytes = Math.min(EXCESS_BYTES_MIN, Math.max(EXCESS_BYTES_MIN / 4, this.budget.outputBytes));
+    const freeBytes = this.#replyRoomBytes - marginBytes;
     return Math.min(
       this.replyBytesMax,
       Math.max(this.#server.ceiling.replyBytesBeside(Infinity), Math.floor(freeBytes)),
@@ -376,11 +445,11 @@ export class ClientMemory {
   #evictBeyondRoom(): void {
     const bytesOf = (session: SessionView): number =>
       session.unsentBytes + session.socket.bufferedBytes + keptBytesOf(session, this.#server);
-    this.#evict(this.roomBytes, bytesOf, BUDGET_NAME);
+    this.#evict(this.roomBytes, bytesOf, BUDGET_LIMIT);
   }
 
   /** Closes the clients that use most memory, as Redis does, until the limit holds. */
-  #evict(bytesMax: number, bytesOf: (session: SessionView) => number, limitName: string): void {
+  #evict(bytesMax: number, bytesOf: (session: SessionView) => number, limit: string): void {
     if (bytesMax === Infinity) return;
     const open = [...this.#server.sessions.values()].filter((session) => !session.closing);
     let total = sumOf(open, bytesOf);
@@ -389,19 +458,21 @@ export class ClientMemory {
       if (total <= bytesMax) return;
       const bytes = bytesOf(session);
       total -= bytes;
-      this.#closeAsLargest(session, bytes, bytesMax, limitName);
+      this.#closeAsLargest(session, bytes, bytesMax, limit);
     }
   }
 
-  #closeAsLargest(session: SessionView, bytes: number, bytesMax: number, limitName: string): void {
+  #closeAsLargest(session: SessionView, bytes: number, bytesMax: number, limit: string): void {
     this.#server.stats.evictedClients++;
     this.#server.log.warn(
       { client: session.socket.remoteAddr, id: session.clientId, bytes, bytesMax },
-      `closing the client that uses most memory: all clients together exceeded ${limitName}`,
+      `closing the client that uses most memory: all clients together exceeded ${limit}`,
     );
     session.close();
   }
 }
+
+const readsLate = (session: SessionView): boolean => session.outputAllowance > OUTPUT_ALLOWANCE_BYTES;
 
 const ownBytesOf = ({ socket }: SessionView): number => CONNECTION_BYTES + (socket.isTls ? TLS_BYTES : 0);
 

@@ -54,6 +54,8 @@ export class ConnectionBudget {
   limitBytes = Infinity;
   /** Most unsent replies for which the process really has memory. It may be below `limitBytes`. */
   outputBytesMax = Infinity;
+  /** Memory beyond `limitBytes` that is lent for the replies of one long pipeline. */
+  loanBytes = 0;
   /** Memory that a connection may hold for input, and again for replies, even while the budget is used. */
   allowanceBytes = allowanceBytesOf(Infinity, 1);
   /** Sum of each holding's input or reservation, whichever is larger. */
@@ -81,7 +83,7 @@ export class ConnectionBudget {
   get freeBytes(): number {
     const favoured = this.#favoured;
     const awaitedBytes = favoured === undefined ? 0 : Math.max(0, favoured.wantedBytes - favoured.reservedBytes);
-    return this.limitBytes - this.inputBytes - this.outputBytes - awaitedBytes;
+    return this.limitBytes + this.loanBytes - this.inputBytes - this.outputBytes - awaitedBytes;
   }
 
   get isUsed(): boolean {
@@ -200,7 +202,7 @@ export class ConnectionBudget {
   #fitsFavoured(holding: Holding, bytes: number): boolean {
     const othersBytes = this.inputBytes - Math.max(holding.inputBytes, holding.reservedBytes);
     const othersBytesMax = this.limitBytes - this.commandBytesMax;
-    return Math.min(othersBytes, othersBytesMax) + this.outputBytes + bytes <= this.limitBytes;
+    return Math.min(othersBytes, othersBytesMax) + this.outputBytes + bytes <= this.limitBytes + this.loanBytes;
   }
 
   #grant(holding: Holding, bytes: number): 'granted' {

@@ -5,19 +5,18 @@
 // - Connections go on in the order in which they began to wait, and no newcomer overtakes them.
 // - A reply that is expected to be short never waits here, and neither does a link or a client with CLIENT NO-EVICT.
 import { KiB } from '../../base/limits.ts';
-import type { ConnectionBudget, Holding } from './connection-budget.ts';
+import type { ConnectionBudget } from './connection-budget.ts';
 
 /** Length up to which a reply never waits. */
 export const SHORT_REPLY_BYTES = 16 * KiB;
 
 export interface TurnSession {
-  readonly holding: Holding;
   readonly isLink: boolean;
   readonly noEvict: boolean;
 }
 
 interface Host {
-  readonly clientMemory: { readonly budget: ConnectionBudget; lacksRoom(holding: Holding): void };
+  readonly clientMemory: { readonly budget: ConnectionBudget };
 }
 
 export class ReplyTurns<S extends TurnSession> {
@@ -30,6 +29,10 @@ export class ReplyTurns<S extends TurnSession> {
   constructor(server: Host, run: (session: S) => void) {
     this.#server = server;
     this.#run = run;
+  }
+
+  get waiting(): ReadonlySet<S> {
+    return this.#waiting;
   }
 
   /** False while no reply would have to wait, so that none needs a forecast. */
@@ -54,9 +57,8 @@ export class ReplyTurns<S extends TurnSession> {
   /** Lets sessions go on while the budget has room. Must not run inside apply. */
   serve(): void {
     if (this.#waiting.size === 0 || this.#served !== undefined) return;
-    const { clientMemory } = this.#server;
     for (const session of this.#waiting) {
-      if (this.#isFull) return clientMemory.lacksRoom(session.holding);
+      if (this.#isFull) return;
       this.#waiting.delete(session);
       this.#served = session;
       this.#run(session);

@@ -300,7 +300,7 @@ export class SessionInput {
     const error = oversizedError(what, bytes, budget.commandBytesMax);
     if (transaction.bytes > 0) transaction.drop(error);
     else if (decoder.skipCommand?.() === true) this.#refusal = error;
-    else this.#closeForInput('the budget of connections');
+    else this.#closeForInput('the budget of connections', 'memory-limit');
     budget.release(holding);
     return true;
   }
@@ -313,13 +313,13 @@ export class SessionInput {
     return this.#dispatcher.reject(undefined, error);
   }
 
-  #closeForInput(limitName: string): undefined {
+  #closeForInput(limitName: string, directive = limitName): undefined {
     const session = this.#session;
     const { log, stats } = this.#server;
     stats.events.inputLimitCloses++;
     log.warn(
       { client: session.socket.remoteAddr, id: session.clientId },
-      `closing a client that exceeded ${limitName}`,
+      `closing a client that exceeded ${limitName}; send shorter commands, or raise ${directive}`,
     );
     session.close();
   }

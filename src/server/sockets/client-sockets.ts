@@ -12,8 +12,14 @@ import { type BoundSocket, Socket } from 'node:net';
 import { PackedBytes } from '../../base/held-bytes.ts';
 import { DESCRIPTORS_KEPT, KiB } from '../../base/limits.ts';
 import { allowanceBytesOf } from '../../base/memory-needs.ts';
-import { type ClientEvents, type ClientSocket, UNKNOWN_ADDRESS } from '../../base/interfaces/client-listener.ts';
+import {
+  type ClientEvents,
+  type ClientSocket,
+  type KernelQueues,
+  UNKNOWN_ADDRESS,
+} from '../../base/interfaces/client-listener.ts';
 import { descriptorOf, isEncrypted, resetOf, sendingBytesOf, writeDirectly } from '../../platform/direct-write.ts';
+import { kernelQueuesOf } from '../../platform/socket-queues.ts';
 import { acceptByKey } from '../../platform/tls-by-key.ts';
 import { ReadBuffer } from './read-buffer.ts';
 
@@ -117,6 +123,10 @@ class NetSocket implements ClientSocket {
 
   get sendingBytes(): number {
     return sendingBytesOf(this.#socket);
+  }
+
+  kernelQueues(): KernelQueues | undefined {
+    return this.#socket.destroyed ? undefined : kernelQueuesOf(this.fd);
   }
 
   get closing(): boolean {

@@ -8,9 +8,10 @@
 import type { Worker } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
 import { PackedBytes } from '../../base/held-bytes.ts';
-import type { ClientEvents, ClientSocket } from '../../base/interfaces/client-listener.ts';
+import type { ClientEvents, ClientSocket, KernelQueues } from '../../base/interfaces/client-listener.ts';
 import { KiB } from '../../base/limits.ts';
 import { createRing, FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../platform/frame-ring.ts';
+import { kernelQueuesOf } from '../../platform/socket-queues.ts';
 import { WRITE_HIGH_WATER_BYTES, type ClientSocketsOptions, type Sockets } from './client-sockets.ts';
 import { HandleSender, type SocketHandle } from './handle-pipe.ts';
 import {
@@ -398,6 +399,10 @@ class ThreadSocket implements ClientSocket {
     if (this.#isClosed || this.#taken === this.#sent) return 0;
     this.#taken = this.#thread.takenBytes(this.slot);
     return (this.#sent - this.#taken) >>> 0;
+  }
+
+  kernelQueues(): KernelQueues | undefined {
+    return this.#isClosed ? undefined : kernelQueuesOf(this.fd);
   }
 
   get bufferedBytes(): number {

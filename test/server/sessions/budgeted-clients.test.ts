@@ -4,7 +4,7 @@ import { KiB, MiB } from '../../../src/base/limits.ts';
 import { LINK_USER } from '../../../src/commands/acl/users.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../../src/server/info/metrics.ts';
-import { STUCK_MS } from '../../../src/server/sessions/client-memory.ts';
+import { DEADLOCK_MS, OUTPUT_ALLOWANCE_BYTES, STUCK_MS } from '../../../src/server/sessions/client-memory.ts';
 import { ManualNode, type ManualSocket, resp } from '../manual-node.ts';
 
 /** This limit leaves the connections their least budget, of which one command may take 10 MiB. */
@@ -18,11 +18,16 @@ const times = (count: number, command: readonly string[]): Uint8Array[] => Array
 /** Client whose bytes wait in the kernel while the node has paused its socket. */
 class Sender {
   readonly socket: ManualSocket;
+  /** Replies that the kernel holds. The node's writes do not move when this falls a little. */
+  kernelBytes = 4 * MiB;
   #unsent: Uint8Array;
 
   constructor(node: ManualNode, ...commands: Uint8Array[]) {
     this.socket = node.connect();
     this.#unsent = Buffer.concat(commands);
+    Object.assign(this.socket, {
+      kernelQueues: () => ({ inputBytes: this.unsentBytes, outputBytes: this.kernelBytes }),
+    });
   }
 
   get unsentBytes(): number {
@@ -260,14 +265,41 @@ describe('a client that sends a whole pipeline before it reads', () => {
     expect(field(node, 'clients_budget_used')).toBeLessThan(64 * KiB);
   });
 
-  test('is closed if they do not; others are served meanwhile', () => {
+  test('is closed and logged after a minute if they do not; others are served meanwhile', () => {
     const node = ManualNode.leader(...LIMIT);
     const sender = pipeline(node, 30 * MiB);
     pass(node, [sender], STUCK_MS / 2);
     expect([sender.socket.closing, ask(node, 'INCR n')]).toEqual([false, ':1\r\n']);
     expect(sender.socket.bufferedBytes).toBeLessThan(BUDGET_BYTES + 128 * KiB);
+    pass(node, [sender], DEADLOCK_MS - STUCK_MS);
+    expect(sender.socket.closing).toBe(false);
+    const warn = vi.spyOn(node.server.log, 'warn');
     pass(node, [sender], STUCK_MS);
     expect([sender.socket.closing, field(node, 'clients_budget_used') < 64 * KiB]).toEqual([true, true]);
+    expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringContaining('send shorter pipelines'));
+    warn.mockRestore();
+  });
+
+  test('is closed after a minute if its next command waits for the memory of its own replies', () => {
+    const node = ManualNode.leader(...LIMIT);
+    const sender = new Sender(node, resp(['ECHO', text(7 * MiB)]), resp(['ECHO', text(9.5 * MiB)]));
+    sender.socket.reads = false;
+    pass(node, [sender], DEADLOCK_MS - STUCK_MS);
+    expect(sender.socket.closing).toBe(false);
+    pass(node, [sender], 2 * STUCK_MS);
+    expect(sender.socket.closing).toBe(true);
+  });
+
+  test('finishes beyond the budget if the process has the memory, also with values that need a reservation', () => {
+    ManualNode.serverOptions = { processMemory: { residentBytes: () => 100 * MiB, release: () => undefined } };
+    const node = ManualNode.leader(...LIMIT);
+    const sender = new Sender(node, ...times(200, ['ECHO', text(200 * KiB)]));
+    sender.socket.reads = false;
+    pass(node, [sender], STUCK_MS);
+    expect([sender.socket.closing, sender.unsentBytes]).toEqual([false, 0]);
+    expect(sender.socket.drain()).toBeGreaterThan(2 * BUDGET_BYTES);
+    pass(node, [], 2 * TICK_MS);
+    expect(node.server.clientMemory.budget.loanBytes).toBe(0);
   });
 
   test('finishes in the memory of another one, if both do not fit together', () => {
@@ -289,8 +321,62 @@ describe('a client that sends a whole pipeline before it reads', () => {
   });
 });
 
+describe('a client that has sent all its commands', () => {
+  function worker(node: ManualNode, count: number, key = 'grown:0'): Sender {
+    const sender = new Sender(node, ...times(count, ['GET', key]));
+    sender.socket.reads = false;
+    return sender;
+  }
+
+  /** Returns the whole MiB that the client reads until nothing more comes. */
+  function readAll(node: ManualNode, { socket }: Sender): number {
+    let bytes = 0;
+    for (; socket.bufferedBytes > 0 && !socket.closing; pass(node, [], TICK_MS)) bytes += socket.drain();
+    return Math.round(bytes / MiB);
+  }
+
+  test.each([
+    ['240mb', 1],
+    ['240mb', 2],
+    ['512mb', 1],
+  ])('may pause for any time under a limit of %s, as one of %i, and gets no more memory', (limit, count) => {
+    const node = ManualNode.leader('--memory-limit', limit);
+    grow(node, 1);
+    const workers = Array.from({ length: count }, () => worker(node, 200));
+    pass(node, workers, DEADLOCK_MS + STUCK_MS);
+    expect(field(node, 'clients_budget_used')).toBeLessThan(OUTPUT_ALLOWANCE_BYTES + 2 * MiB);
+    expect(ask(node, 'GET grown:0').length).toBeGreaterThan(MiB - KiB);
+    for (const each of workers) expect(readAll(node, each)).toBe(200);
+  });
+
+  test('stays while only the kernel shows that it reads, and is closed for another once it stops', () => {
+    const node = ManualNode.leader(...LIMIT);
+    ask(node, `SET large ${text(9 * MiB)}`);
+    const slow = worker(node, 5, 'large');
+    settle(node, [slow]);
+    const waiter = new Sender(node, resp(['DEL', text(9 * MiB)]));
+    for (let ms = 0; ms < 3 * STUCK_MS; ms += TICK_MS) {
+      slow.kernelBytes -= 10 * KiB;
+      pass(node, [waiter], TICK_MS);
+    }
+    expect([slow.socket.closing, waiter.socket.take()]).toEqual([false, '']);
+    pass(node, [waiter], 2 * STUCK_MS);
+    expect([slow.socket.closing, waiter.socket.take()]).toEqual([true, ':0\r\n']);
+  });
+
+  test('is not closed for a long reply that does not fit beside that of another: the read is refused', () => {
+    const node = ManualNode.leader('--memory-limit', '400mb');
+    grow(node, 1);
+    const readers = [55, 110].map((count) => new Sender(node, resp(['MGET', ...Array<string>(count).fill('grown:0')])));
+    readers[0]!.socket.reads = false;
+    for (const reader of readers) pass(node, [reader], TICK_MS);
+    expect(readers.map(({ socket }) => socket.closing)).toEqual([false, false]);
+    expect(readers[1]!.socket.take()).toMatch(/^-ERR a reply is longer than \d+ bytes; ask for less/);
+  });
+});
+
 describe('the resident size of the process', () => {
-  /** Returns a node whose process has `otherBytes` beside its unsent replies, and a client that reads no reply. */
+  /** Returns a node whose process has `otherBytes` beside its unsent replies, and a client that sends on unread. */
   function unreadReplies(otherBytes: number) {
     const process = { otherBytes, garbageBytes: 0, unsentBytes: (): number => 0 };
     ManualNode.serverOptions = {
@@ -301,7 +387,7 @@ describe('the resident size of the process', () => {
     };
     const node = ManualNode.leader('--memory-limit', '512mb');
     grow(node, 1);
-    const sender = new Sender(node, ...times(200, ['GET', 'grown:0']));
+    const sender = new Sender(node, ...times(10_000, ['GET', 'grown:0']));
     const { socket } = sender;
     socket.reads = false;
     process.unsentBytes = () => (socket.closing ? 0 : socket.bufferedBytes);
@@ -312,13 +398,14 @@ describe('the resident size of the process', () => {
   test('limits the replies that the formula would allow', () => {
     const { socket } = unreadReplies(350 * MiB);
     expect(socket.closing).toBe(false);
-    expect(socket.bufferedBytes).toBeGreaterThan(60 * MiB);
-    expect(socket.bufferedBytes).toBeLessThan(70 * MiB);
+    expect(socket.bufferedBytes).toBeGreaterThan(115 * MiB);
+    expect(socket.bufferedBytes).toBeLessThan(130 * MiB);
   });
 
   test('limits the next reply to what unsent ones leave', () => {
-    const { node } = unreadReplies(300 * MiB);
-    expect(ask(node, `MGET${' grown:0'.repeat(150)}`)).toMatch(/^-ERR a reply is longer than 7\d{7} bytes/);
+    const { node, process } = unreadReplies(300 * MiB);
+    expect(ask(node, `MGET${' grown:0'.repeat(150)}`)).toMatch(/^-ERR a reply is longer than 33554432 bytes/);
+    expect(process.unsentBytes()).toBeGreaterThan(0);
   });
 
   test('closes their client near the limit, but not for garbage', () => {

@@ -43,7 +43,7 @@ describe('a reply', () => {
     const client = node.connect();
     ask(node, client, ['SET', 'big', 'x'.repeat(MiB)]);
     expect(ask(node, client, ['MGET', ...times(3000, 'big')], ['PING'])).toBe(
-      `-ERR a reply is longer than ${32 * MiB} bytes\r\n+PONG\r\n`,
+      `-ERR a reply is longer than ${32 * MiB} bytes; ask for less at a time, try again when other replies have left, or give the node more memory\r\n+PONG\r\n`,
     );
   });
 
