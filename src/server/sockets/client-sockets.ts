@@ -321,10 +321,7 @@ function stopReadingAhead(socket: Socket): void {
   (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark = 0;
 }
 
-/**
- * Sets keep-alive as Redis does: three probes after the silence, a third of it apart. Node.js before 26.4 sends ten, one
- * second apart.
- */
+/** Sets keep-alive as Redis does: three probes after the silence, a third of it apart. */
 function keepAlive(socket: Socket, seconds: number): void {
   socket.setKeepAlive(
     true,
