@@ -371,6 +371,7 @@ export interface ServerHost extends ServerApi {
     stalls(session: SessionView, bytes: number): boolean;
     closed(session: SessionView): void;
   };
+  readonly readMemory: { readonly hasFree: (bytes: number) => boolean };
   readonly clientMemory: {
     /** Length above which a reply is refused. */
     readonly replyBytesMax: number;

@@ -56,6 +56,7 @@ import { makePubSub, makeTracking } from './pubsub/client-feeds.ts';
 import { Gaps } from './pubsub/gaps.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Tracking } from './pubsub/tracking.ts';
+import { ReadMemory } from './read-memory.ts';
 import { RecordCuts } from './record-cuts.ts';
 import { Replicas } from './replicas/replicas.ts';
 import { RestartCost } from './restart-cost.ts';
@@ -95,7 +96,10 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
   readonly options: ServerOptions;
   readonly table: CommandTable;
   readonly stats = new Stats();
-  readonly replyPool = new ReplyPool(() => this.clientMemory.nextReplyBytesMax);
+  readonly replyPool = new ReplyPool(() =>
+    Math.min(this.clientMemory.nextReplyBytesMax, this.readMemory.replyBytesMax),
+  );
+  readonly readMemory: ReadMemory = new ReadMemory(this);
   readonly log: Logger;
   readonly sessions = new SessionMap();
   readonly #versionNews = new VersionNews(this);
@@ -763,6 +767,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     this.accounts.cron();
     this.#admission.cron(now);
     this.clientMemory.cron();
+    this.readMemory.cron();
     this.blocked.cron(now);
     this.#gaps.cron(now);
     guarded(() => this.pubsub.cron(now), this.#faults.ofChanges);

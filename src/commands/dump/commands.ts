@@ -5,6 +5,7 @@ import { RDB_VERSION } from '../../store/rdb/format.ts';
 import { footerError, payloadVersion, portableVersionOf } from '../../store/rdb/payload-footer.ts';
 import { integerClamped } from '../arguments.ts';
 import { Steps, visitWhole } from '../common/visits.ts';
+import { WorkingMemory } from '../common/working-memory.ts';
 import type { CommandContext } from '../context.ts';
 import { ALL_BUT_HOLDFAST, Audience } from '../effects/effects.ts';
 import { hasKeyword, restoreEvents } from '../effects/events.ts';
@@ -28,9 +29,12 @@ const RESTORE_STEPS = 4000;
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
+  const working = new WorkingMemory(context.hasFree);
   const payload = context.old.dumpIsStoredForm
-    ? payloadOf(context.keyspace, key)
-    : payloadForAnyServer(context.keyspace, key, 'portable');
+    ? payloadOf(context.keyspace, key, 'stored', working)
+    : payloadForAnyServer(context.keyspace, key, 'portable', working);
+  // The payload was made of parts, and the reply is a third copy.
+  working.need(2 * payload.length, payload.length);
   visitWhole(context, key);
   context.visit(DUMP_STEPS + payload.length * Steps.hashedByte);
   context.reply.bulk(payload, 0, payload.length);

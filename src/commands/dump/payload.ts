@@ -11,6 +11,7 @@ import { endPayload, payloadVersion, portableVersionOf } from '../../store/rdb/p
 import { RdbReader } from '../../store/rdb/reader.ts';
 import { ValueWriter } from '../../store/rdb/value-writer.ts';
 import { MISSING_TYPES, NEWER_MISSING_TYPES } from '../../store/rdb/walk.ts';
+import type { WorkingMemory } from '../common/working-memory.ts';
 import type { CommandContext } from '../context.ts';
 import { DATED_TYPES } from '../hash/dated.ts';
 import { RdbStream } from '../stream/layout.ts';
@@ -22,7 +23,12 @@ const KEPT_BYTES_MAX = 256 * 1024;
 
 const badData = 'ERR Bad data format';
 
-export function payloadOf(keyspace: Keyspace, h: Handle, form: RdbForm = 'stored'): Uint8Array {
+export function payloadOf(
+  keyspace: Keyspace,
+  h: Handle,
+  form: RdbForm = 'stored',
+  working?: WorkingMemory,
+): Uint8Array {
   const output = RdbOutput.forPayload();
   const writer = new ValueWriter(keyspace, output, form);
   const parts: Uint8Array[] = [];
@@ -31,6 +37,7 @@ export function payloadOf(keyspace: Keyspace, h: Handle, form: RdbForm = 'stored
   while (!writer.isDone) {
     for (const part of output.ready.splice(0)) parts.push(part);
     writer.more();
+    working?.need(output.position, output.position);
   }
   endPayload(output);
   for (const part of output.ready) parts.push(part);
@@ -41,8 +48,13 @@ export function payloadOf(keyspace: Keyspace, h: Handle, form: RdbForm = 'stored
  * Returns a payload that no server can misread, for a client that may give it to any. A script can store a portable one,
  * so a change of its bytes needs a new machine version.
  */
-export function payloadForAnyServer(keyspace: Keyspace, h: Handle, form: 'portable' | 'plain'): Uint8Array {
-  const payload = payloadOf(keyspace, h, form);
+export function payloadForAnyServer(
+  keyspace: Keyspace,
+  h: Handle,
+  form: 'portable' | 'plain',
+  working?: WorkingMemory,
+): Uint8Array {
+  const payload = payloadOf(keyspace, h, form, working);
   return (keyspace.type(h) === ValueType.stream ? withShortBacklens(payload) : undefined) ?? payload;
 }
 

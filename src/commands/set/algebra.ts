@@ -3,6 +3,7 @@
 import type { Handle } from '../../store/keyspace/database.ts';
 import { integerClamped } from '../arguments.ts';
 import { changeSteps, lookupSteps, searchSteps, Steps } from '../common/visits.ts';
+import { WorkingMemory } from '../common/working-memory.ts';
 import type { CommandContext } from '../context.ts';
 import { storeEvents } from '../effects/events.ts';
 import { wholeKeys } from '../effects/propagation.ts';
@@ -38,12 +39,14 @@ function has(context: CommandContext, set: Handle, bytes: Uint8Array, start: num
 }
 
 /** Returns a function that adds members to the draft. */
-const addingTo =
-  (context: CommandContext, draft: SetDraft): Visit =>
-  (bytes, start, end) => {
+function addingTo(context: CommandContext, draft: SetDraft): Visit {
+  const working = new WorkingMemory(context.hasFree);
+  return (bytes, start, end) => {
     context.visit(changeSteps(end - start));
     draft.add(bytes, start, end);
+    working.need(draft.usedBytes);
   };
+}
 
 /** Visits up to `limit` common members. */
 function intersect(context: CommandContext, sources: readonly Handle[], limit: number, visit: Visit): void {
@@ -95,10 +98,13 @@ function subtract(context: CommandContext, sources: readonly Handle[], into: Set
 function gather(context: CommandContext, operation: Operation, sources: readonly Handle[]): void {
   const { draft } = setsOf(context.keyspace);
   const add = addingTo(context, draft);
-  if (operation === 'inter') intersect(context, sources, Infinity, add);
-  else if (operation === 'diff') subtract(context, sources, draft);
-  else for (const source of sources) addAll(context, source, add);
-  draft.finish();
+  try {
+    if (operation === 'inter') intersect(context, sources, Infinity, add);
+    else if (operation === 'diff') subtract(context, sources, draft);
+    else for (const source of sources) addAll(context, source, add);
+  } finally {
+    draft.finish();
+  }
 }
 
 function handleReply(context: CommandContext, operation: Operation): void {
@@ -117,10 +123,13 @@ function handleReply(context: CommandContext, operation: Operation): void {
   }
   const { draft } = sets;
   draft.begin(db, args.bytes, 0, 0);
-  gather(context, operation, sources);
-  reply.set(sets.count(draft.handle));
-  for (sets.walk(draft.handle); sets.next();) replyMember(context, sets);
-  draft.drop();
+  try {
+    gather(context, operation, sources);
+    reply.set(sets.count(draft.handle));
+    for (sets.walk(draft.handle); sets.next();) replyMember(context, sets);
+  } finally {
+    draft.drop();
+  }
 }
 
 function handleStore(context: CommandContext, operation: Operation): void {

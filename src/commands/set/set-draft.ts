@@ -39,6 +39,11 @@ export class SetDraft {
     this.isOfIntegers = true;
   }
 
+  /** Memory that the members take so far. */
+  get usedBytes(): number {
+    return this.#internals.memory.usedBytes - this.#usedBefore;
+  }
+
   /** Ignores a member that the set has. */
   add(member: Uint8Array, start: number, end: number): void {
     this.#internals.fields.set(this.#words, this.#root, member, start, end, NOTHING, 0, 0);
@@ -55,8 +60,7 @@ export class SetDraft {
 
   /** Makes the set readable by its handle. */
   finish(): void {
-    const { records, memory } = this.#internals;
-    records.addRootBytes(this.handle, memory.usedBytes - this.#usedBefore);
+    this.#internals.records.addRootBytes(this.handle, this.usedBytes);
   }
 
   /** Makes the draft the value of its key, which must be missing. */

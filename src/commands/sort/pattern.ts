@@ -13,7 +13,10 @@ const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
 /** Part of CommandContext by which a pattern finds its values. */
-export type KeyReader = Pick<CommandContext, 'keyspace' | 'isInScript' | 'lookupReadOf' | 'hasRunOut' | 'visit'>;
+export type KeyReader = Pick<
+  CommandContext,
+  'keyspace' | 'isInScript' | 'hasFree' | 'lookupReadOf' | 'hasRunOut' | 'visit'
+>;
 
 export class Pattern {
   /** True for `GET #`. */

@@ -3,6 +3,7 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
+import { type HasFree, WorkingMemory } from '../common/working-memory.ts';
 
 const FIRST_COUNT = 256;
 const FIRST_PIECE_BYTES = 4 * KiB;
@@ -11,6 +12,9 @@ const PIECE_BYTES_MAX = MiB;
 const SHARING_BYTES_MAX = PIECE_BYTES_MAX / 8;
 /** Fields of a text's place. */
 const [PIECE, START, END, FIELDS] = [0, 1, 2, 3];
+const PLACE_BYTES = 4 * FIELDS;
+/** Memory that sorting takes for each text: its number, and its position in two orders. */
+const SORTING_BYTES = 16;
 
 export class Texts {
   count = 0;
@@ -20,18 +24,25 @@ export class Texts {
   comparedBytes = 0;
   readonly #pieces = [new Uint8Array(FIRST_PIECE_BYTES)];
   #places: Uint32Array;
+  readonly #working: WorkingMemory;
+  readonly #sortingBytes: number;
   /** Piece that takes the next short text, and its used length. */
   #open = 0;
   #used = 0;
   readonly #span: ByteSpan = { bytes: this.#pieces[0]!, start: 0, end: 0 };
 
-  constructor(expectedCount = FIRST_COUNT) {
+  /** With `hasFree`, this and `add` throw ReadTooLarge unless the node has the memory to hold and sort the texts. */
+  constructor(expectedCount = FIRST_COUNT, hasFree?: HasFree) {
+    this.#working = new WorkingMemory(hasFree);
+    this.#sortingBytes = expectedCount * SORTING_BYTES;
+    this.#working.need(0, expectedCount * PLACE_BYTES + this.#sortingBytes);
     this.#places = new Uint32Array(Math.max(1, expectedCount) * FIELDS);
   }
 
   add(bytes: Uint8Array, start: number, end: number): void {
     const pieces = this.#pieces;
     const length = end - start;
+    this.#working.need(this.#places.byteLength + this.copiedBytes, length + this.#sortingBytes);
     this.copiedBytes += length;
     if (length > SHARING_BYTES_MAX) return this.#place(pieces.push(copyBytes(bytes, start, end)) - 1, 0, length);
     const openBytes = pieces[this.#open]!.length;

@@ -213,6 +213,15 @@ function store(context: CommandContext, draft: ZsetDraft, result: Handle): void 
   context.reply.integer(size);
 }
 
+/** Puts the result into the draft. Returns false for a union of more than `membersMax` members. */
+function fill(context: CommandContext, form: Form, sources: Sources, query: Query, membersMax: number): boolean {
+  const { draft } = zsetsOf(context.keyspace);
+  if (form.operation === 'union') return unite(draft, sources, query.aggregate, membersMax);
+  if (form.operation === 'diff') subtract(draft, sources);
+  else intersect(context, draft, sources, query.aggregate);
+  return true;
+}
+
 function handle(context: CommandContext, form: Form): void {
   const { args, reply, db, keyspace } = context;
   const keys = parseKeyCount(args, form);
@@ -225,28 +234,23 @@ function handle(context: CommandContext, form: Form): void {
   sources.weigh(query.weights, form.operation !== 'diff');
   if (form.result === 'count') return reply.integer(countIntersection(sources, query.limit));
   const { draft } = zsetsOf(keyspace);
-  const stores = form.result === 'store';
-  draft.begin(db, args.bytes, stores ? args.start(1) : 0, stores ? args.end(1) : 0);
-  if (form.operation === 'diff') subtract(draft, sources);
-  else if (form.operation === 'inter') intersect(context, draft, sources, query.aggregate);
-  else if (
-    !unite(
-      draft,
-      sources,
-      query.aggregate,
-      stores && context.old.storedUnionIsLimited ? OLD_UNION_MEMBERS_MAX : Infinity,
-    )
-  ) {
+  if (form.result === 'store') {
+    draft.begin(db, args.bytes, args.start(1), args.end(1));
+    const membersMax = context.old.storedUnionIsLimited ? OLD_UNION_MEMBERS_MAX : Infinity;
+    if (fill(context, form, sources, query, membersMax)) return store(context, draft, draft.finish());
     draft.drop();
     return reply.error(unionTooLarge);
   }
-  const result = draft.finish();
-  if (stores) return store(context, draft, result);
-  const { view } = zsetsOf(keyspace);
-  view.open(result);
-  view.seek(0);
-  replyMembers(context, view, view.size, query.withScores, false);
-  draft.drop();
+  draft.begin(db, args.bytes, 0, 0, context.hasFree);
+  try {
+    fill(context, form, sources, query, Infinity);
+    const { view } = zsetsOf(keyspace);
+    view.open(draft.finish());
+    view.seek(0);
+    replyMembers(context, view, view.size, query.withScores, false);
+  } finally {
+    draft.drop();
+  }
 }
 
 /** Working memory for each member of a union that is sorted, and for each source. */

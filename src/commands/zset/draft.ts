@@ -11,9 +11,12 @@
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { Encoding, type Handle, ValueType } from '../../store/keyspace/types.ts';
+import { type HasFree, WorkingMemory } from '../common/working-memory.ts';
 import { ZsetTree } from './tree.ts';
 
 const NO_WORDS = new Uint32Array(0);
+/** Memory of a member's place in the tree, which `sort` takes for each member that was put. */
+const SORTED_BYTES = 24;
 
 export class ZsetDraft {
   readonly #internals: KeyspaceContext;
@@ -24,6 +27,7 @@ export class ZsetDraft {
   #root = 0;
   /** Used memory at the start; -1: finished. */
   #usedBefore = -1;
+  #working = new WorkingMemory(undefined);
   /** Longest member. */
   bytesMax = 0;
   size = 0;
@@ -33,8 +37,8 @@ export class ZsetDraft {
     this.#form = new ZsetTree(internals.memory, internals.hasher);
   }
 
-  /** Starts an empty set, with its future key. */
-  begin(db: Database, key: Uint8Array, keyStart: number, keyEnd: number): void {
+  /** Starts an empty set, with its future key. With `hasFree`, `add` and `put` may throw ReadTooLarge. */
+  begin(db: Database, key: Uint8Array, keyStart: number, keyEnd: number, hasFree?: HasFree): void {
     // An error in a command leaves a draft behind.
     if (this.#handle !== 0) this.drop();
     const { records, memory } = this.#internals;
@@ -44,6 +48,7 @@ export class ZsetDraft {
     this.#root = records.rootAt(this.#handle);
     this.#form.open(this.#words, this.#root);
     this.#usedBefore = memory.usedBytes;
+    this.#working = new WorkingMemory(hasFree);
     this.size = 0;
     this.bytesMax = 0;
   }
@@ -51,7 +56,7 @@ export class ZsetDraft {
   /** Requires a new member. */
   add(score: number, bytes: Uint8Array, start: number, end: number): void {
     this.#form.add(this.#words, this.#root, score, bytes, start, end);
-    this.#count(end - start);
+    this.#count(end - start, 0);
   }
 
   /** Returns the record of a member that was put, or 0. */
@@ -71,7 +76,7 @@ export class ZsetDraft {
   /** Requires a new member. */
   put(score: number, bytes: Uint8Array, start: number, end: number): void {
     this.#form.put(this.#words, this.#root, score, bytes, start, end);
-    this.#count(end - start);
+    this.#count(end - start, this.size * SORTED_BYTES);
   }
 
   /** Orders the members that were put. */
@@ -105,8 +110,9 @@ export class ZsetDraft {
     return h;
   }
 
-  #count(bytes: number): void {
+  #count(bytes: number, comingBytes: number): void {
     this.size++;
     if (bytes > this.bytesMax) this.bytesMax = bytes;
+    this.#working.need(this.#internals.memory.usedBytes - this.#usedBefore, comingBytes);
   }
 }

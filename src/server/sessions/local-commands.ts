@@ -6,6 +6,7 @@ import { denialIn, scopeOf } from '../../commands/acl/denials.ts';
 import { coreTypes } from '../../commands/all.ts';
 import type { ServerApi } from '../../commands/api.ts';
 import { CROSS_SLOT, NO_SLOT, SEVERAL_SLOTS, slotOfKeys } from '../../commands/cluster/slots.ts';
+import { ReadTooLarge } from '../../commands/common/working-memory.ts';
 import { CommandContext, type LocalWait } from '../../commands/context.ts';
 import { ScriptTry } from '../../commands/scripting/tries.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
@@ -28,7 +29,7 @@ import { replyStopped } from './watched-exec.ts';
 type Host = ServerApi &
   Pick<
     ServerHost,
-    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'stats' | 'tracking' | 'watching'
+    'blocked' | 'engine' | 'expiry' | 'keyspace' | 'log' | 'options' | 'readMemory' | 'stats' | 'tracking' | 'watching'
   >;
 
 export class LocalCommands {
@@ -271,6 +272,7 @@ export class LocalCommands {
         this.#expired.push(expiredKey(keyspace, database.number, key));
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
+      context.hasFree = this.#server.readMemory.hasFree;
       context.clock = this.#clock;
       context.parts = machine.parts;
       context.publishing = machine.publishing;
@@ -332,7 +334,7 @@ export class LocalCommands {
       if (error === undefined) spec.handler(context);
       else context.reply.error(error);
     } catch (thrown) {
-      if (thrown instanceof ReplyTooLong) {
+      if (thrown instanceof ReplyTooLong || thrown instanceof ReadTooLarge) {
         truncate(context.reply, replyStart);
         context.reply.error(`ERR ${thrown.message}`);
         return;

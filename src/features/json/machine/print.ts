@@ -1,6 +1,7 @@
 // Writes packed values as JSON text, without recursion. Hot: indexes typed arrays directly.
 import type { ByteWriter } from '../../../base/byte-writer.ts';
 import { MiB } from '../../../base/limits.ts';
+import type { WorkingMemory } from '../../../commands/common/working-memory.ts';
 import { JsonError } from './errors.ts';
 import type { Matches } from './matches.ts';
 import { type Meter, Ticks } from './meter.ts';
@@ -64,8 +65,10 @@ export class Printer {
   #isEmpty = false;
   #paidBytes: number;
   readonly #lengthMax: number;
+  readonly #working: WorkingMemory | undefined;
 
-  constructor(out: ByteWriter, meter: Meter, layout = COMPACT) {
+  constructor(out: ByteWriter, meter: Meter, layout = COMPACT, working?: WorkingMemory) {
+    this.#working = working;
     this.#out = out;
     this.#meter = meter;
     this.#layout = layout;
@@ -152,5 +155,7 @@ export class Printer {
     if (length > this.#lengthMax) throw new JsonError(`LIMIT a JSON reply may have ${TEXT_BYTES_MAX / MiB} MiB`);
     this.#meter.spend(Ticks.value + (length - this.#paidBytes) * Ticks.text);
     this.#paidBytes = length;
+    // The text is copied once more: into a larger buffer, or into the reply.
+    this.#working?.need(this.#out.bytes.length, length);
   }
 }

@@ -14,6 +14,10 @@ import type { Pace, Work } from './pace.ts';
 const CURSORS_MAX = 4096;
 /** Heap of all cursors. It is counted apart from the running searches, so that forgotten cursors can't stop those. */
 const CURSORS_BYTES_MAX = 256 * MiB;
+/** Share of the longest reply up to which cursors are opened. They are dropped only beyond that whole length. */
+const OPENING_SHARE = 1 / 2;
+
+type Host = Pick<ServerHost, 'ceiling' | 'log' | 'monotonicMs' | 'options'>;
 
 interface Cursor {
   /** The rights to this index's keys are the rights to the rows. The cursor ends when the index is dropped or replaced. */
@@ -38,19 +42,34 @@ export interface IndexCursors {
 }
 
 export class Cursors {
-  readonly #server: Pick<ServerHost, 'monotonicMs' | 'options'>;
+  readonly #server: Host;
   readonly #indexes: Indexes;
   readonly #all = new Map<number, Cursor>();
   #bytes = 0;
 
-  constructor(server: Pick<ServerHost, 'monotonicMs' | 'options'>, indexes: Indexes) {
+  constructor(server: Host, indexes: Indexes) {
     this.#server = server;
     this.#indexes = indexes;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   tick(nowMs: number): void {
     for (const [id, { index, untilMs }] of this.#all)
       if (nowMs > untilMs || this.#indexes.get(index.name) !== index) this.#delete(id);
+    if (this.#bytes > 0) this.#dropBeyond(this.#server.ceiling.ownReplyBytes);
+  }
+
+  /** Drops the oldest cursors, since the data come first. */
+  #dropBeyond(bytesMax: number): void {
+    if (this.#bytes <= bytesMax) return;
+    this.#server.log.warn(
+      { bytes: this.#bytes, bytesMax },
+      'dropping the oldest search cursors, since the data need their memory; read cursors sooner, or raise memory-limit',
+    );
+    for (const id of this.#all.keys()) if (this.#bytes > bytesMax) this.#delete(id);
   }
 
   of({ name }: IndexDefinition): IndexCursors {
@@ -89,9 +108,11 @@ export class Cursors {
   }
 
   #open(cursor: Cursor): number {
-    if (this.#all.size === CURSORS_MAX || this.#bytes + cursor.bytes > CURSORS_BYTES_MAX)
+    const bytesMax = Math.min(CURSORS_BYTES_MAX, OPENING_SHARE * this.#server.ceiling.ownReplyBytes);
+    const remedy = bytesMax < CURSORS_BYTES_MAX ? '; for more memory, raise memory-limit' : '';
+    if (this.#all.size === CURSORS_MAX || this.#bytes + cursor.bytes > bytesMax)
       throw new SearchError(
-        `ERR Too many cursors: a node keeps ${CURSORS_MAX}, with ${CURSORS_BYTES_MAX / MiB} MiB; read them to their end, or use FT.CURSOR DEL`,
+        `ERR Too many cursors: a node keeps ${CURSORS_MAX}, with ${Math.floor(bytesMax / MiB)} MiB; read them to their end, or use FT.CURSOR DEL${remedy}`,
       );
     // A random id names no cursor of another node, or of an earlier process.
     const { entropy } = this.#server.options;

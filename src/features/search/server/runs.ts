@@ -79,7 +79,7 @@ export class Runs {
   readonly indexes: Indexes;
   readonly #server: ServerHost;
   readonly #pace: Pace;
-  readonly #held = new HeldBytes();
+  readonly #held: HeldBytes;
   /** Runs that wait, in the order of their turns. */
   readonly #waiting = new Set<Run<unknown>>();
   /** Waiting runs that have begun. */
@@ -89,6 +89,7 @@ export class Runs {
 
   constructor(server: ServerHost, unitsPerMs?: number, exactVectorsMax?: number) {
     this.#server = server;
+    this.#held = new HeldBytes(server.readMemory.hasFree);
     this.#pace = new Pace(() => server.monotonicMs(), unitsPerMs);
     this.indexes = new Indexes(server, this.#pace, this.#wake, exactVectorsMax);
   }

@@ -40,6 +40,7 @@ export function start(server: ServerHost, unitsPerMs?: number, exactVectorsMax?:
       runs.stop();
       others.stop();
     },
+    bufferBytes: () => cursors.bytes,
     whyNotReady: () => (indexes.isRebuilding ? 'this node is filling its indexes' : undefined),
     info: [
       {

@@ -2,6 +2,7 @@
 //
 // What must hold: the ranking has all documents that were offered, not dropped, and come before `#cutoff`.
 import { MiB } from '../../../../base/limits.ts';
+import { type HasFree, ReadTooLarge, WorkingMemory } from '../../../../commands/common/working-memory.ts';
 import { BTreeCursor } from '../../../../store/memory/btree-cursor.ts';
 import { BTree } from '../../../../store/memory/btree.ts';
 import { SearchError } from '../../machine/arg-reader.ts';
@@ -27,10 +28,16 @@ export const HELD_BYTES_MAX = 256 * MiB;
 /** Heap that the results of all running searches take. */
 export class HeldBytes {
   #bytes = 0;
+  readonly #working: WorkingMemory;
+
+  constructor(hasFree: HasFree) {
+    this.#working = new WorkingMemory(hasFree);
+  }
 
   add(bytes: number): void {
     this.#bytes += bytes;
     if (bytes > 0) this.check(0);
+    else if (bytes < 0) this.#working.shrinkTo(this.#bytes);
   }
 
   /** Throws unless there is room for more. */
@@ -39,6 +46,7 @@ export class HeldBytes {
       throw new SearchError(
         `ERR the results of the running searches exceed ${HELD_BYTES_MAX / MiB} MiB: ask for fewer`,
       );
+    if (!this.#working.fits(this.#bytes + bytes)) throw new SearchError(`ERR ${new ReadTooLarge().message}`);
   }
 }
 
