@@ -28,9 +28,11 @@ type Host = Pick<ServerHost, 'engine' | 'guard' | 'inputScheduler' | 'monotonicM
  */
 const WINDOW_MS = 25;
 export const WINDOW_BYTES = 4 * MiB;
-/** Size of a turn. With thousands of writers, a longer turn would make each wait for seconds. */
+/** Size of a turn among thousands of writers, each of which a longer turn would make wait for seconds. */
 export const TURN_RECORDS = 32;
 export const TURN_BYTES = 32 * KiB;
+/** Turns that a window has at least, so that a writer who joins the queue soon gets one. */
+const TURNS_MIN = 16;
 /** Largest write that may take the bypass. */
 export const SMALL_WRITE_BYTES = 4 * KiB;
 /** Limit of the bypass. Each write is charged ITEM_BYTES beside its own, since it may travel alone. */
@@ -125,10 +127,13 @@ export class StalledWriters {
     // The scheduler flushes at the end of the event loop's turn, which calls this again.
     inputScheduler.open();
     this.#isServing = true;
+    // Each turn costs a run over the input and a write of replies, so few writers divide the window's records.
+    const writers = Math.max(this.#queue.size + this.#pipelines.size, TURNS_MIN);
+    const records = Math.max(TURN_RECORDS, this.#windowRecordsMax / writers);
     // A writer that has more to write joins the end of the queue, where this loop finds it again.
     for (const session of this.#queue) {
       if (!this.#isBelow(1) || inputScheduler.isOver(this.#server.monotonicMs())) break;
-      this.#turns.set(session, { records: TURN_RECORDS, bytes: TURN_BYTES });
+      this.#turns.set(session, { records, bytes: TURN_BYTES });
       this.#server.guard(session, () => session.input.run());
     }
     this.#isServing = false;

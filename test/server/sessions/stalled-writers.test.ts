@@ -86,6 +86,18 @@ describe.each(['leader', 'follower'] as const)('on a %s', (role) => {
     expect(node.server.gates.heldBy('log').size).toBe(0);
   });
 
+  test('few loaders of small writes get long turns', () => {
+    const node = ManualNode[role]();
+    load(node, 1, 1, WINDOW_BYTES);
+    const writes = 2 * TURN_RECORDS;
+    const loaders = load(node, 4, 1, SMALL_WRITE_BYTES);
+    for (const loader of loaders) loader.send(...Array<string>(writes - 1).fill('SET k x'));
+    const sessions = [...node.server.sessions.values()].slice(1);
+    const before = sessions.map(({ traffic }) => traffic.pipelines);
+    commitUntil(node, () => sum(loaders.map(answers)) === 4 * writes);
+    expect(sessions.map(({ traffic }, i) => traffic.pipelines - before[i]!)).toEqual([1, 1, 1, 1]);
+  });
+
   test('small writes of thousands of connections are bounded too', () => {
     const node = ManualNode[role]();
     const clients = load(node, 3000, 1, SMALL_WRITE_BYTES - 100);
