@@ -77,8 +77,8 @@ test('a snapshotter verifies a snapshot without a second copy', async (context) 
   needs(context, 'procfs');
   const node = (await startCluster({ nodes: 1, ownStores: true, directives: ['--snapshot-source', 'replay'] })).node(0);
   const dataBytes = 200 * MiB;
-  // The script spares the log and the network the bytes.
-  const script = `for i = 1, 25 do redis.call('SETRANGE', ARGV[1] .. i, 0, string.rep('v', ${MiB})) end`;
+  // The script spares the log and the network the bytes, and leaves no garbage that would count towards the peak.
+  const script = `for i = 1, 25 do redis.call('SETRANGE', ARGV[1] .. i, ${MiB - 1}, 'v') end`;
   for (let i = 0; i < 8; i++) await node.ask('EVAL', script, 0, `${i}:`);
   await node.save();
   const peak = statusBytes(await snapshotterOf(node), 'VmHWM');
