@@ -42,23 +42,23 @@ export class ReplyPool {
 
   /** Takes back a buffer exactly as `take` returned it. Nothing may refer to its bytes any more. */
   giveBack(buffer: Buffer): void {
-    // A reply that was too long must not leave its memory to the garbage collector while the next one is written.
-    if (!this.#keep(buffer.length, buffer)) (buffer.buffer as ArrayBuffer).transfer(0);
+    // Long replies would pile up much faster than the garbage collector frees them.
+    if (!this.#keep(buffer)) (buffer.buffer as ArrayBuffer).transfer(0);
   }
 
   /** Takes back a buffer, or any view of it. */
   give(view: Uint8Array): void {
     const memory = view.buffer;
     assert(memory instanceof ArrayBuffer, 'a reply buffer is plain memory');
-    if (SIZES.includes(memory.byteLength)) this.#keep(memory.byteLength, Buffer.from(memory));
+    this.giveBack(Buffer.from(memory));
   }
 
   /** Returns false if the pool has no use for the buffer. */
-  #keep(size: number, buffer: Buffer): boolean {
-    const i = SIZES.indexOf(size);
+  #keep(buffer: Buffer): boolean {
+    const i = SIZES.indexOf(buffer.length);
     if (i < 0) return false;
     const free = this.#free[i]!;
-    if (free.length * size >= KEPT_BYTES_MAX) return false;
+    if (free.length * buffer.length >= KEPT_BYTES_MAX) return false;
     free.push(buffer);
     return true;
   }

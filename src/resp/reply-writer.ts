@@ -67,6 +67,8 @@ const RAW_CHUNK_BYTES = 64 * MiB;
 
 /** Part of a connection that `sendTo` needs; see src/base/interfaces/client-listener.ts. */
 export interface ReplySocket {
+  /** True if the buffers of all writes are free, even if their `done` has not been called yet. */
+  readonly hasSentAll?: boolean;
   writeShort(bytes: Uint8Array, end: number): void;
   write(buffers: readonly Uint8Array[], done: () => void): void;
 }
@@ -148,10 +150,14 @@ export class ReplyWriter implements Reply {
 
   sendTo(socket: ReplySocket): void {
     if (this.#full.length > 0 || this.#at > REPLY_CHUNK_BYTES_MAX) {
-      const buffers = this.take();
-      socket.write(buffers, () => {
+      let buffers = this.take();
+      const recycle = (): void => {
         for (const buffer of buffers) this.recycle(buffer);
-      });
+        buffers = [];
+      };
+      socket.write(buffers, recycle);
+      // The socket calls back only after this turn's other replies, and no budget counts the buffers until then.
+      if (socket.hasSentAll === true) recycle();
       return;
     }
     assert(this.#open.length === 0, 'no array is open when replies are sent');

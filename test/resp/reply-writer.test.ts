@@ -256,6 +256,28 @@ describe('buffers', () => {
     expect(pool.freeBytes).toBeLessThan(30 * 1024 * 1024);
   });
 
+  test.each([false, true])(
+    'a long reply is freed once, as soon as the socket has sent it (at once: %s)',
+    (hasSentAll) => {
+      const pool = new ReplyPool();
+      const writer = new ReplyWriter(pool);
+      writer.ok();
+      writer.bulkText('v'.repeat(1_000_000));
+      const writes: { buffers: readonly Uint8Array[]; done: () => void }[] = [];
+      writer.sendTo({
+        hasSentAll,
+        writeShort: () => undefined,
+        write: (buffers, done) => void writes.push({ buffers, done }),
+      });
+      const { buffers, done } = writes[0]!;
+      const longBytes = (): number => Math.max(...buffers.map(({ length }) => length)); // at most 3: the reply's buffers
+      expect(longBytes() < 1_000_000).toBe(hasSentAll);
+      done();
+      expect(longBytes()).toBeLessThan(1_000_000);
+      expect(pool.freeBytes).toBe(4096);
+    },
+  );
+
   test('output goes in one piece up to 64 KiB, else in buffers that come back', () => {
     const pool = new ReplyPool();
     const writer = new ReplyWriter(pool);

@@ -45,6 +45,8 @@ export interface ClientSocket {
   readonly bufferedBytes: number;
   /** Bytes of the current write that the kernel has not taken yet; falls while the client reads. */
   readonly sendingBytes: number;
+  /** True if the buffers of all writes are free, even if their `done` has not been called yet. */
+  readonly hasSentAll?: boolean;
   /** Costs two system calls. Returns undefined if the system does not tell. */
   kernelQueues?(): KernelQueues | undefined;
   /** True once `end` or `destroy` was called or the connection failed: further writes are dropped. */

@@ -125,6 +125,10 @@ class NetSocket implements ClientSocket {
     return sendingBytesOf(this.#socket);
   }
 
+  get hasSentAll(): boolean {
+    return this.#socket.writableLength === 0;
+  }
+
   kernelQueues(): KernelQueues | undefined {
     return this.#socket.destroyed ? undefined : kernelQueuesOf(this.fd);
   }
