@@ -1,9 +1,10 @@
 // The activity page: slow commands, hot keys, the biggest keys, and commands that shards would refuse.
-import { ask, run, runAll, errorOf, infoOf } from './api.js';
+import { ask, query, run, runAll, errorOf, infoOf } from './api.js';
 import { card, h, meter, put, table } from './dom.js';
 import { bytes, clipped, count, micros, moment, shown, some } from './format.js';
 import { once } from './keys.js';
 import { linkOf } from './links.js';
+import { refresher } from './refresh.js';
 
 const SLOW_SHOWN = 50;
 const BIGGEST_SHOWN = 25;
@@ -16,13 +17,13 @@ export function activity(app) {
   const hot = h('div', h('p.none', 'Samples the commands on every node, for three seconds or 10,000 commands each.'));
   const big = h('div', h('p.none', 'Scans every key once, a few hundred at a time. You can stop it.'));
 
-  const loadSlow = async () => void put(slow, await slowTable(app));
+  const slowReader = refresher(app, async () => put(slow, await slowTable(app)));
 
   const crossing = h('div', { id: 'cross-slot' });
-  const loadCrossing = async () => {
+  const crossingReader = refresher(app, async () => {
     const [info] = await runAll([['INFO', 'shards']]);
     put(crossing, errorOf(info) === undefined ? crossSlotTable(infoOf(info)) : h('p.none', errorOf(info)));
-  };
+  });
 
   const watch = h(
     'button.small',
@@ -33,11 +34,14 @@ export function activity(app) {
           watch.disabled = true;
           watch.textContent = 'Counting…';
           try {
-            const { commands, ms, keys, missing } = await ask('hot-keys', {});
+            const { commands, ms, keys, missing } = await query('hot-keys', {});
             const most = keys[0]?.count ?? 1;
             put(
               hot,
-              h('p.dim', `About ${count(commands)} commands in ${(ms / 1000).toFixed(1)} s.`),
+              h(
+                'p.dim',
+                `About ${count(commands)} commands in ${(ms / 1000).toFixed(1)} s, until ${moment(Date.now())}.`,
+              ),
               missingNote(missing),
               table(
                 ['Key', 'Share of commands', 'Writes'],
@@ -88,19 +92,25 @@ export function activity(app) {
     'Look',
   );
 
+  const [seesSlow, seesInfo] = [app.may('SLOWLOG GET'), app.may('INFO')];
+  const halves = [
+    app.may('MONITOR') && card('Hot keys', [watch], hot),
+    app.may('DBSIZE', 'SCAN', 'MEMORY USAGE') && card('Biggest keys', [scan], big),
+  ];
+  const cards = [
+    seesSlow && card('Slow commands', [slowReader.node], slow),
+    halves.some(Boolean) && h('div.halves', halves),
+    seesInfo && card('Commands over several slots', [crossingReader.node], crossing),
+  ];
   return {
     node: h(
       'div.page',
       h('h1', 'Hot & slow'),
-      card('Slow commands', [h('button.small', { onclick: () => app.attempt(loadSlow) }, 'Refresh')], slow),
-      h('div.halves', card('Hot keys', [watch], hot), card('Biggest keys', [scan], big)),
-      card(
-        'Commands over several slots',
-        [h('button.small', { onclick: () => app.attempt(loadCrossing) }, 'Refresh')],
-        crossing,
-      ),
+      cards.some(Boolean) ? cards : h('p.none', 'Your user may see none of this.'),
     ),
-    update: once(async () => void (await Promise.all([loadCrossing(), loadSlow()]))),
+    update: once(
+      async () => void (await Promise.all([seesInfo && crossingReader.load(), seesSlow && slowReader.load()])),
+    ),
     close: () => (isScanning = false),
   };
 }
@@ -179,7 +189,7 @@ async function findBiggest(place, goesOn) {
       h(
         'p.dim',
         cursor === '0'
-          ? `Scan complete: ${some(scanned, 'keys')} in database 0.`
+          ? `Scan complete: ${some(scanned, 'keys')} in database 0, at ${moment(Date.now())}.`
           : `${count(scanned)} of ${count(total)} keys so far.`,
       ),
       h('progress', { max: total, value: Math.min(total, scanned), hidden: cursor === '0' }),

@@ -4,6 +4,13 @@
 
 /** The node does not answer: it is down, or the network is. */
 export class Unreachable extends Error {}
+/** A request that may change something has no result: it may have run, or may still run. */
+export class Unknown extends Unreachable {
+  /** @param {string} why */
+  constructor(why) {
+    super(`The outcome is unknown: ${why}. Check it before you try again.`);
+  }
+}
 /** The login has ended. */
 export class LoggedOut extends Error {}
 /** The node refused the request. The message is its error text. */
@@ -14,31 +21,69 @@ export class Forbidden extends Refused {}
 export class TooLarge extends Refused {}
 
 const ANSWER_MS_MAX = 20_000;
+/** Pauses before a request is sent again, after its connection broke. */
+const RESEND_MS = [0, 500];
+
+/** Header that names the page's login. The node refuses the page once another tab has replaced that login. */
+let ofLogin = {};
+/** @param {string} login */
+export const bindTo = (login) => void (ofLogin = { 'holdfast-login': login });
+
+/** @param {number} ms */
+export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
- * @param {string} name @param {object} [body] a POST where there is one @param {number} [msMax] @returns {Promise<any>}
+ * Sends a request: a POST if it has a body. A POST gets an id, so it runs once however often the page, the browser or
+ * a proxy sends it. If no answer comes, a POST throws Unknown.
+ * @param {string} name @param {object} [body] @param {number} [msMax] @returns {Promise<any>}
  */
 export async function ask(name, body, msMax = ANSWER_MS_MAX) {
-  /** @type {Response} */
-  let response;
-  try {
-    response = await fetch(`/console/${name}`, {
-      signal: AbortSignal.timeout(msMax),
-      ...(body === undefined
-        ? {}
-        : { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
-    });
-  } catch {
-    throw new Unreachable('This node does not answer.');
+  const signal = AbortSignal.timeout(msMax);
+  if (body === undefined) return send(name, signal);
+  const id = crypto.getRandomValues(new Uint32Array(4)).join('-');
+  for (let tries = 0; ; tries++) {
+    try {
+      return await send(name, signal, body, { 'idempotency-key': id });
+    } catch (error) {
+      if (!(error instanceof Unreachable) || error instanceof Unknown) throw error;
+      const ms = RESEND_MS[tries];
+      if (ms === undefined || signal.aborted) throw new Unknown('the node did not answer');
+      await pause(ms);
+    }
   }
-  const answer = await response.json().catch(() => ({ error: `The node answered with ${response.status}.` }));
-  if (response.ok) return answer;
-  if (response.status === 413) throw new TooLarge(String(answer.error));
-  throw response.status === 401 ? new LoggedOut(kindly(String(answer.error))) : refusal(String(answer.error));
 }
 
-/** @param {string} error */
-export const refusal = (error) => new (error.startsWith('NOPERM') ? Forbidden : Refused)(kindly(error));
+/**
+ * Sends a POST that only reads. It has no id: reads are so many that they would displace the ids of the writes.
+ * @param {string} name @param {object} body @param {number} [msMax] @returns {Promise<any>}
+ */
+export const query = (name, body, msMax = ANSWER_MS_MAX) => send(name, AbortSignal.timeout(msMax), body);
+
+/** @param {string} name @param {AbortSignal} signal @param {object} [body] @param {object} [headers] */
+async function send(name, signal, body, headers) {
+  const response = await fetch(`/console/${name}`, {
+    signal,
+    headers: { ...ofLogin, ...headers, ...(body && { 'content-type': 'application/json' }) },
+    ...(body && { method: 'POST', body: JSON.stringify(body) }),
+  }).catch(() => undefined);
+  const answer = await response?.json().catch(() => undefined);
+  // An answer may break off, and a proxy that has lost the node sends an error page of its own.
+  if (response === undefined || [502, 504].includes(response.status) || (answer === undefined && !isRefusal(response)))
+    throw new Unreachable('This node does not answer.');
+  if (response.ok) return answer;
+  const error = String(answer?.error ?? `The node answered with ${response.status}.`);
+  if (response.status === 413) throw new TooLarge(error);
+  throw response.status === 401 ? new LoggedOut(kindly(error)) : refusal(error);
+}
+
+/** @param {Response} response */
+const isRefusal = ({ status }) => status >= 400 && status < 500;
+
+/** Returns the exception for an error reply. @param {string} error */
+export function refusal(error) {
+  if (error.startsWith('UNCERTAIN ')) return new Unknown(error.slice('UNCERTAIN '.length));
+  return new (error.startsWith('NOPERM') ? Forbidden : Refused)(kindly(error));
+}
 
 /** Turns a Redis error reply into a sentence for the user. @param {string} error */
 export function kindly(error) {
@@ -65,11 +110,11 @@ export function kindly(error) {
 /** @typedef {{ db?: number, write?: boolean, seen?: Seen | undefined }} How */
 
 /**
- * Runs commands and returns all replies, errors as {error}.
+ * Runs commands and returns all replies, errors as {error}. Commands that change anything need `write`.
  * @param {Command[]} commands @param {How} [how] @returns {Promise<any[]>}
  */
 export async function runAll(commands, how = {}) {
-  return commands.length === 0 ? [] : (await ask('run', { commands, ...how })).replies;
+  return commands.length === 0 ? [] : (await (how.write ? ask : query)('run', { commands, ...how })).replies;
 }
 
 /** @param {any} reply @returns {string | undefined} */

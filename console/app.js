@@ -1,6 +1,6 @@
-// The console's frame: login, navigation, and whether the node still answers. Each page is a function that returns its
-// element and an update that runs every two seconds.
-import { ask, fieldsOf, Forbidden, infoOf, LoggedOut, Refused, runAll, errorOf, Unreachable } from './api.js';
+// The console's frame: navigation, the user's rights, and whether the node still answers. Each page is a function that
+// returns its element and an update that runs every two seconds.
+import { ask, bindTo, errorOf, fieldsOf, Forbidden, infoOf, LoggedOut, Refused, runAll, Unreachable } from './api.js';
 import { h, icon, put, toast } from './dom.js';
 import { some, span } from './format.js';
 import { activity } from './activity.js';
@@ -8,8 +8,10 @@ import { clients } from './clients.js';
 import { commands } from './commands.js';
 import { indexes } from './indexes.js';
 import { keys } from './keys.js';
+import { endLogin, logIn, logOut } from './login.js';
 import { members } from './members.js';
 import { overview } from './overview.js';
+import { Poll } from './refresh.js';
 import { roleTitle, shardNote, standbyNote } from './scope.js';
 import { settings } from './settings.js';
 import { inService } from './shard-facts.js';
@@ -18,14 +20,19 @@ import { snapshots } from './snapshots.js';
 import { users } from './users.js';
 
 const EVERY_MS = 2000;
+/** Interval of the question whether the node answers at all. */
+const HEARTBEAT_MS = 1000;
+const OVERDUE_CHECK_MS = 200;
 /** Interval for retrying a forbidden request. It is long, because each refusal adds an entry to ACL LOG. */
 const REFUSED_EVERY_MS = 60_000;
 /** Sections of INFO that the pages need. */
 const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'tier', 'raft', 'following'];
 
 /**
- * `shard` is empty without shards. `role` is INFO's follow_role, and `primary` the address that takes the writes.
- * @typedef {{ user: string, node: string, httpPortOffset: number, historyIsNotKept: string, shard: string,
+ * `denied` has the full names of the commands that the user can run on no key here, such as config|set.
+ * `mayWriteAny`: some other command is a write. `shard` is
+ * empty without shards. `role` is INFO's follow_role, and `primary` the address that takes the writes.
+ * @typedef {{ login: string, user: string, denied: string[], mayWriteAny: boolean, node: string, httpPortOffset: number, historyIsNotKept: string, shard: string,
  * role: string, primary?: string }} Who
  */
 /**
@@ -33,25 +40,68 @@ const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'tier', 'raf
  * any>[] }} Status
  */
 /** As in src/base/alert.ts. @typedef {{ name: string, severity: string, text: string, advice: string }} Alert */
-/** @typedef {{ node: HTMLElement, update?: () => Promise<void> | void, close?: () => void }} Page */
+/**
+ * `follow` shows another address of the same page; without it, the page is made anew. `mayLeave` asks the user before
+ * typed text is dropped.
+ * @typedef {{ node: HTMLElement, update?: () => Promise<void> | void, close?: () => void, follow?: () => void,
+ * mayLeave?: () => Promise<boolean> }} Page
+ */
 
-const PAGES = /** @type {const} */ ({
+/**
+ * Each page's title and function, and the commands without which it has nothing to show.
+ * @type {Record<string, [title: string, make: (app: App) => Page, ...needs: string[]]>}
+ */
+const PAGES = {
   overview: ['Overview', overview],
-  shards: ['Shards', shards],
+  shards: ['Shards', shards, 'HOLDFAST SHARDS'],
   keys: ['Keys', keys],
-  indexes: ['Indexes', indexes],
+  indexes: ['Indexes', indexes, 'FT._LIST'],
   commands: ['Commands', commands],
   activity: ['Hot & slow', activity],
-  clients: ['Clients', clients],
-  users: ['Users', users],
-  members: ['Members', members],
-  snapshots: ['Snapshots', snapshots],
-  settings: ['Settings', settings],
-});
+  clients: ['Clients', clients, 'CLIENT LIST'],
+  users: ['Users', users, 'ACL USERS', 'ACL GETUSER'],
+  members: ['Members', members, 'HOLDFAST MEMBERS'],
+  snapshots: ['Snapshots', snapshots, 'HOLDFAST SNAPSHOTS'],
+  settings: ['Settings', settings, 'CONFIG GET'],
+};
+
+/** Returns the text for an exception, and ends the login if the node has. @param {unknown} error */
+function explain(error) {
+  if (error instanceof LoggedOut) endLogin('Log in again.');
+  return [LoggedOut, Refused, Unreachable].some((kind) => error instanceof kind)
+    ? /** @type {Error} */ (error).message
+    : String(error);
+}
+
+/** The page that is open. A note above it says why its last update failed. */
+class OpenPage {
+  note = h('p.dim.note', { role: 'status' });
+  #isUpdating = false;
+  #forbiddenUntilMs = 0;
+
+  /** @param {string} id @param {Page} page */
+  constructor(id, page) {
+    this.id = id;
+    this.page = page;
+  }
+
+  async update() {
+    if (this.#isUpdating || Date.now() < this.#forbiddenUntilMs) return;
+    this.#isUpdating = true;
+    try {
+      await this.page.update?.();
+      put(this.note);
+    } catch (error) {
+      if (error instanceof Forbidden) this.#forbiddenUntilMs = Date.now() + REFUSED_EVERY_MS;
+      const text = explain(error);
+      put(this.note, error instanceof Forbidden ? text : h('span.fault', `This page is not current. ${text}`));
+    } finally {
+      this.#isUpdating = false;
+    }
+  }
+}
 
 export class App {
-  /** @type {Who} */
-  who = { user: '', node: '', httpPortOffset: 0, historyIsNotKept: '', shard: '', role: 'primary' };
   /** @type {Status | undefined} */
   status;
   /** @type {string | undefined} why there is none */
@@ -62,33 +112,46 @@ export class App {
   shards = [];
   /** @type {string | undefined} why a shard has none */
   shardsError;
-  #shardsRefusedMs = -Infinity;
   /** @type {(Alert & { kind: 'bad' | 'warn' })[]} of the whole cluster, the worst first */
   alerts = [];
-  /** @type {Page | undefined} */
-  page;
+  /** @type {OpenPage | undefined} */
+  #shown;
+  #nav = h('nav');
   #main = h('main');
   #banner = h('div.banner', { hidden: true, role: 'alert' });
+  #logoutFault = h('div.banner', { hidden: true, role: 'alert', id: 'logout-fault' });
   #health = h('div.health');
   #standby = h('div.standby', { role: 'note' });
   #scope = h('div.scope', { role: 'note' });
-  #pageId = '';
-  /** @type {HTMLElement[]} */
-  #links = [];
-  #lostMs = 0;
-  #refusedMs = -Infinity;
-  /** The note about a missing permission, and the time until which the request is not retried. */
-  #forbidden = h('p.dim.note');
-  #forbiddenUntilMs = 0;
-  #isIn = false;
+  /** The heartbeat runs no command. The status does, so it may wait behind the user's own. */
+  #heartbeat = new Poll();
+  #statusPoll = new Poll();
+  /** The headline of the banner; empty while all is current. */
+  #overdueText = '';
+
+  /** @param {Who} who */
+  constructor(who) {
+    this.who = who;
+  }
 
   /** False on a standby, whose pages offer no writes. */
   get mayWrite() {
     return this.who.role === 'primary';
   }
 
-  get #pageIds() {
-    return Object.keys(PAGES).filter((id) => id !== 'shards' || this.who.shard !== '');
+  /** Returns true if the user may run all these commands here, at least on some key. @param {...string} names as 'CONFIG SET' */
+  may(...names) {
+    return names.every((name) => !this.who.denied.includes(name.toLowerCase().replace(' ', '|')));
+  }
+
+  get #pages() {
+    return new Map(Object.entries(PAGES).filter(([id]) => id !== 'shards' || this.who.shard !== ''));
+  }
+
+  /** The id of the page that the address names. */
+  get #addressed() {
+    const name = location.hash.slice(1).split('/')[0] ?? '';
+    return this.#pages.has(name) ? name : 'overview';
   }
 
   /** The node's name as its log has it. */
@@ -96,85 +159,11 @@ export class App {
     return this.who.shard === '' ? this.who.node : `${this.who.shard}/${this.who.node}`;
   }
 
-  async start() {
-    addEventListener('hashchange', () => this.#open());
-    try {
-      const who = await ask('who');
-      if (who.user === undefined) this.#showLogin(who.needsPassword);
-      else this.#enter(who);
-    } catch (error) {
-      this.#showLogin(true, /** @type {Error} */ (error).message);
-    }
-    void this.#tick();
-  }
-
-  /** @param {boolean} needsPassword @param {string} [why] */
-  #showLogin(needsPassword, why = '') {
-    this.#isIn = false;
-    this.page?.close?.();
-    this.page = undefined;
-    const fault = h('p.fault', { role: 'alert' }, why);
-    const user = h('input', {
-      name: 'user',
-      autocomplete: 'username',
-      autocapitalize: 'none',
-      spellcheck: false,
-      placeholder: 'default',
-    });
-    const password = h('input', { name: 'password', type: 'password', autocomplete: 'current-password' });
-    const button = h('button.main', { type: 'submit' }, 'Log in');
-    const isOpenLine = location.protocol === 'http:' && !/^(localhost|127\..*|\[::1\])$/.test(location.hostname);
-    const form = h(
-      'form.login',
-      {
-        onsubmit: async (/** @type {Event} */ event) => {
-          event.preventDefault();
-          button.disabled = true;
-          try {
-            this.#enter(await ask('login', { user: user['value'], password: password['value'] }));
-          } catch (error) {
-            fault.textContent = /** @type {Error} */ (error).message;
-            password['value'] = '';
-          } finally {
-            button.disabled = false;
-          }
-        },
-      },
-      h('div.mark', icon('mark')),
-      h('h1', 'Holdfast'),
-      h('p.dim', location.host),
-      h('label', 'User', user),
-      h('label', 'Password', password),
-      fault,
-      button,
-      needsPassword ? null : h('p.dim', 'The user default needs no password here: just log in.'),
-      isOpenLine
-        ? h('p.warn', 'This connection is not encrypted: others on the network could read the password.')
-        : null,
-    );
-    put(document.body, form);
-    (needsPassword ? user : button).focus();
-  }
-
-  /** @param {Who} who */
-  #enter(who) {
-    this.who = who;
-    this.#isIn = true;
-    this.#shardsRefusedMs = -Infinity;
-    this.shards = [];
-    this.#links = Object.entries(PAGES)
-      .filter(([id]) => this.#pageIds.includes(id))
-      .map(([id, [title]]) => h('a', { href: `#${id}`, id: `to-${id}` }, icon(id), h('span', title)));
+  start() {
+    bindTo(this.who.login);
     const leave = h(
       'button.leave',
-      {
-        title: 'Log out',
-        'aria-label': 'Log out',
-        onclick: async () => {
-          await this.attempt(() => ask('logout', {}));
-          this.#showLogin(true);
-        },
-      },
+      { title: 'Log out', 'aria-label': 'Log out', onclick: () => void this.#logOut() },
       icon('leave'),
     );
     put(
@@ -182,97 +171,126 @@ export class App {
       h(
         'aside',
         h('a.brand', { href: '#overview' }, icon('mark'), h('b', 'Holdfast')),
-        h('nav', this.#links),
-        h('div.who', h('span', h('b', who.user), h('small', `on ${this.#fullName}`)), leave),
+        this.#nav,
+        h('div.who', h('span', h('b', this.who.user), h('small', `on ${this.#fullName}`)), leave),
       ),
-      h('div.body', h('div.top', this.#health), this.#banner, this.#standby, this.#scope, this.#main),
+      h(
+        'div.body',
+        h('div.top', this.#health),
+        this.#logoutFault,
+        this.#banner,
+        this.#standby,
+        this.#scope,
+        this.#main,
+      ),
     );
+    addEventListener('hashchange', ({ oldURL }) => void this.#navigate(oldURL));
     this.#open();
-    void this.#check();
+    void this.#heartbeat.run(HEARTBEAT_MS, () => this.#quietly(() => this.#askWho()));
+    void this.#statusPoll.run(EVERY_MS, () => this.#quietly(() => this.#check()));
+    setInterval(() => this.#showOverdue(), OVERDUE_CHECK_MS);
+  }
+
+  async #logOut() {
+    if (!(await this.#mayLeave())) return;
+    try {
+      await logOut();
+    } catch (error) {
+      const why = error instanceof Unreachable ? `${this.who.node} did not answer.` : explain(error);
+      this.#logoutFault.hidden = false;
+      put(this.#logoutFault, h('b', 'The logout failed.'), h('span', `${why} You may still be logged in: try again.`));
+    }
+  }
+
+  async #mayLeave() {
+    return (await this.#shown?.page.mayLeave?.()) ?? true;
+  }
+
+  /** @param {string} oldAddress */
+  async #navigate(oldAddress) {
+    const shown = this.#shown;
+    if (shown?.id === this.#addressed && shown.page.follow !== undefined) shown.page.follow();
+    else if (await this.#mayLeave()) this.#open();
+    else history.pushState(null, '', oldAddress);
   }
 
   #open() {
-    if (!this.#isIn) return;
-    const name = location.hash.slice(1).split('/')[0] ?? '';
-    const id = /** @type {keyof typeof PAGES} */ (this.#pageIds.includes(name) ? name : 'overview');
-    this.#pageId = id;
+    const id = this.#addressed;
+    this.#shown?.page.close?.();
+    const shown = new OpenPage(id, PAGES[id][1](this));
+    this.#shown = shown;
+    put(
+      this.#nav,
+      [...this.#pages]
+        .filter(([, [, , ...needs]]) => this.may(...needs))
+        .map(([to, [title]]) =>
+          h('a', { href: `#${to}`, id: `to-${to}`, 'aria-current': to === id && 'page' }, icon(to), h('span', title)),
+        ),
+    );
     this.#showScope();
-    for (const link of this.#links) link.toggleAttribute('aria-current', link.id === `to-${id}`);
-    this.page?.close?.();
-    /** @type {Page} */
-    const page = PAGES[id][1](this);
-    this.page = page;
-    this.#forbiddenUntilMs = 0;
-    put(this.#forbidden);
-    put(this.#main, this.#forbidden, page.node);
+    put(this.#main, shown.note, shown.page.node);
     scrollTo(0, 0);
-    void this.attempt(() => this.#update(page));
+    void shown.update();
   }
 
   #showScope() {
     const role = roleTitle(this.who);
     document.title = `${this.#fullName}${role === undefined ? '' : ` (${role.toLowerCase()})`} – Holdfast`;
     put(this.#standby, standbyNote(this));
-    put(this.#scope, shardNote(this, this.#pageId));
-  }
-
-  /** @param {Page | undefined} page */
-  async #update(page) {
-    if (Date.now() < this.#forbiddenUntilMs) return;
-    try {
-      await page?.update?.();
-      put(this.#forbidden);
-    } catch (error) {
-      if (!(error instanceof Forbidden)) throw error;
-      this.#forbiddenUntilMs = Date.now() + REFUSED_EVERY_MS;
-      put(this.#forbidden, error.message);
-    }
+    put(this.#scope, shardNote(this, this.#shown?.id ?? ''));
   }
 
   /** Runs an action, and shows its error if it fails. Returns false on failure. @param {() => Promise<unknown>} what */
   async attempt(what) {
     try {
       await what();
-      this.#isBack();
       return true;
     } catch (error) {
-      if (error instanceof Unreachable) this.#isLost();
-      else if (error instanceof LoggedOut) {
-        // Do not redraw the login form while the user may be typing in it.
-        if (this.#isIn) this.#showLogin(true, 'Log in again.');
-      } else toast(error instanceof Refused ? error.message : String(error), true);
+      toast(explain(error), true);
       return false;
     }
   }
 
-  async #tick() {
-    if (this.#isIn && !document.hidden) await this.#check();
-    setTimeout(() => void this.#tick(), EVERY_MS);
+  /** Runs a poll's request. The banner tells of a missing answer, so that needs no toast. @param {() => Promise<void>} what */
+  async #quietly(what) {
+    try {
+      await what();
+      return true;
+    } catch (error) {
+      if (!(error instanceof Unreachable)) toast(explain(error), true);
+      return false;
+    }
+  }
+
+  /** Follows a switchover, and changes of the user's rights. It needs no permission. */
+  async #askWho() {
+    const who = await ask('who');
+    if (who.user === undefined) throw new LoggedOut('Log in again.');
+    const offersChange = who.role !== this.who.role || String(who.denied) !== String(this.who.denied);
+    this.who = who;
+    if (offersChange) void this.#mayLeave().then((may) => may && this.#open());
   }
 
   async #check() {
-    await this.attempt(async () => {
-      await this.#askRole();
-      if (this.who.shard !== '' && Date.now() - this.#shardsRefusedMs > REFUSED_EVERY_MS) await this.#askShards();
-      if (Date.now() - this.#refusedMs > REFUSED_EVERY_MS) await this.#askStatus();
-      this.#showScope();
-      await this.#update(this.page);
-    });
+    if (this.who.shard !== '') await this.#askShards();
+    await this.#askStatus();
+    this.#showHealth();
+    this.#showScope();
+    void this.#shown?.update();
   }
 
-  /** Follows a switchover. It needs no permission, so every user sees that a cluster is a standby. */
-  async #askRole() {
-    const who = await ask('who');
-    if (who.user === undefined) throw new LoggedOut();
-    const mayWrite = this.mayWrite;
-    this.who = who;
-    if (this.mayWrite !== mayWrite) this.#open();
+  /**
+   * Runs a poll's commands. Those that the user may not run are not sent, since each refusal adds an entry to ACL LOG.
+   * @param {string[]} needs @param {import('./api.js').Command[]} commands
+   */
+  async #runIfAllowed(needs, commands) {
+    const denied = needs.find((name) => !this.may(name));
+    return denied === undefined ? runAll(commands) : commands.map(() => ({ error: `NOPERM ${denied}` }));
   }
 
   async #askShards() {
-    const [reply] = await runAll([['HOLDFAST', 'SHARDS']]);
+    const [reply] = await this.#runIfAllowed(['HOLDFAST SHARDS'], [['HOLDFAST', 'SHARDS']]);
     this.shardsError = errorOf(reply);
-    if (String(reply?.error).startsWith('NOPERM')) this.#shardsRefusedMs = Date.now();
     /** @type {import('./shard-facts.js').Report[]} */
     const reports = this.shardsError === undefined ? JSON.parse(reply) : [];
     reports.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
@@ -280,14 +298,16 @@ export class App {
   }
 
   async #askStatus() {
-    const [status, info] = await runAll([
-      ['HOLDFAST', 'STATUS'],
-      ['INFO', ...SECTIONS],
-    ]);
+    const [status, info] = await this.#runIfAllowed(
+      ['HOLDFAST STATUS', 'INFO'],
+      [
+        ['HOLDFAST', 'STATUS'],
+        ['INFO', ...SECTIONS],
+      ],
+    );
     this.statusError = errorOf(status) ?? errorOf(info);
     if (this.statusError !== undefined) {
-      this.#refusedMs = Date.now();
-      put(this.#health, h('span.dim', `Logged in to ${this.#fullName}`));
+      [this.status, this.info, this.alerts] = [undefined, {}, []];
       return;
     }
     const { members: list, ...fields } = fieldsOf(status);
@@ -296,18 +316,20 @@ export class App {
     /** @type {Alert[]} */
     const alerts = await ask('alerts');
     this.alerts = alerts.map((alert) => ({ ...alert, kind: alert.severity === 'critical' ? 'bad' : 'warn' }));
-    this.#showHealth(this.status);
   }
 
-  /** @param {Status} status */
-  #showHealth(status) {
+  #showHealth() {
+    if (this.status === undefined) {
+      put(this.#health, h('span.dim', `Logged in to ${this.#fullName}`));
+      return;
+    }
     const [worst, ...others] = this.alerts;
-    const { kind, text } = worst ?? { kind: 'good', text: this.#healthyText(status) };
+    const { kind, text } = worst ?? { kind: 'good', text: this.#healthyText(this.status) };
     put(
       this.#health,
       h(`i.dot.${kind}`),
       h('span', text),
-      others.length === 0 ? null : h('a', { href: '#overview' }, `and ${others.length} more`),
+      others.length === 0 ? null : h('a', { href: '#overview', id: 'more-alerts' }, `and ${others.length} more`),
     );
   }
 
@@ -353,32 +375,28 @@ export class App {
     return this.consoleOfShardMember(members.find(({ id }) => id === leader) ?? members[0], hash);
   }
 
-  #isLost() {
-    this.#lostMs ||= Date.now();
+  /** Replaces the health by a banner while an answer is overdue. */
+  #showOverdue() {
+    const [silent, slow] = [this.#heartbeat.overdueSeconds, this.#statusPoll.overdueSeconds];
+    const what = silent > 0 ? 'has not answered' : 'has not reported its state';
+    const text = silent + slow === 0 ? '' : `${this.who.node} ${what} for ${span(silent || slow)}.`;
+    if (text === this.#overdueText) return;
+    this.#overdueText = text;
+    document.body.classList.toggle('lost', text !== '');
+    this.#banner.hidden = text === '';
     const others = (this.status?.members ?? []).filter(
       (member) => member['name'] !== this.who.node && this.stateOf(member).hasData,
     );
-    document.body.classList.add('lost');
-    this.#banner.hidden = false;
+    const advice = others.length === 0 ? 'This page resumes when the node is back.' : 'Continue at ';
     put(
       this.#banner,
-      h('b', `${this.who.node} has not answered for ${span((Date.now() - this.#lostMs) / 1000)}.`),
-      h(
-        'span',
-        others.length === 0
-          ? 'The data shown are stale. This page resumes when the node is back.'
-          : 'The data shown are stale. Continue at ',
-      ),
-      others.map((member) => h('a.button', { href: this.consoleOf(member) }, member['name'])),
+      text !== '' && [
+        h('b', text),
+        h('span', `The data shown are stale. ${advice}`),
+        ...others.map((member) => h('a.button', { href: this.consoleOf(member) }, member['name'])),
+      ],
     );
-  }
-
-  #isBack() {
-    if (this.#lostMs === 0) return;
-    this.#lostMs = 0;
-    document.body.classList.remove('lost');
-    this.#banner.hidden = true;
   }
 }
 
-void new App().start();
+void logIn().then((who) => new App(who).start());

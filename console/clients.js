@@ -3,6 +3,7 @@ import { ask, run } from './api.js';
 import { card, confirmed, h, put, table, toast } from './dom.js';
 import { bytes, some, span } from './format.js';
 import { once } from './keys.js';
+import { refresher } from './refresh.js';
 
 const SHOWN_MAX = 200;
 
@@ -21,12 +22,12 @@ export function clients(app) {
     oninput: () => show(),
   });
 
-  const load = async () => {
+  const { load, node: refresh } = refresher(app, async () => {
     const answer = await ask('clients');
     all = answer.nodes.flatMap(clientsOf);
     missing = answer.missing;
     show();
-  };
+  });
   const show = () => {
     const wanted = filter['value'].trim().toLowerCase();
     const found = all
@@ -51,11 +52,12 @@ export function clients(app) {
             h('span.nowrap', span(Number(one['idle']))),
             h('span.nowrap', span(Number(one['age']))),
             h('span.nowrap', bytes(Number(one['tot-mem']))),
-            h(
-              'button.small.danger',
-              { 'aria-label': `Close the connection of ${one['addr']}`, onclick: () => kill(one) },
-              'Kill',
-            ),
+            app.may('CLIENT KILL') &&
+              h(
+                'button.small.danger',
+                { 'aria-label': `Close the connection of ${one['addr']}`, onclick: () => kill(one) },
+                'Kill',
+              ),
           ]),
         'No client matches.',
       ),
@@ -75,18 +77,13 @@ export function clients(app) {
     )
       return;
     await app.attempt(async () => {
-      await run(['CLIENT', 'KILL', 'ID', one['id'] ?? '']);
-      toast('Ended.');
+      const ended = await run(['CLIENT', 'KILL', 'ID', one['id'] ?? ''], { write: true });
+      toast(ended === 0 ? 'That connection had already ended.' : 'Ended.');
       await load();
     });
   };
   return {
-    node: h(
-      'div.page',
-      h('h1', 'Clients'),
-      filter,
-      card('Clients of all nodes', [h('button.small', { onclick: () => app.attempt(load) }, 'Refresh')], list),
-    ),
+    node: h('div.page', h('h1', 'Clients'), filter, card('Clients of all nodes', [refresh], list)),
     update: once(load),
   };
 }

@@ -1,8 +1,9 @@
 // The command line page: completes and describes commands, and runs them as the user. Writes must be allowed first.
-import { errorOf, fieldsOf, Refused, runAll } from './api.js';
+import { ask, errorOf, fieldsOf, LoggedOut, query, Refused, runAll } from './api.js';
 import { h, put } from './dom.js';
 import { clipped } from './format.js';
 import { once } from './keys.js';
+import { LATE_MS } from './refresh.js';
 import { replyText, wordsOf } from './words.js';
 
 /** @typedef {{ name: string, summary: string }} Known */
@@ -13,6 +14,17 @@ const REPLY_CHARS = 100_000;
 const TRANSACTION = new Set(['multi', 'exec', 'discard', 'watch', 'unwatch']);
 /** The command history. It survives switching to another page of the console. @type {string[]} */
 const typed = [];
+/** The lines and their replies, newest first. They survive too, so a late reply is not lost. */
+const output = h(
+  'div.output',
+  { role: 'log', 'aria-label': 'Replies' },
+  h('p.none', 'Replies appear here. Blocking commands, MONITOR and SUBSCRIBE need redis-cli.'),
+);
+
+/** The chosen database. It stays with the replies, which may show its SELECT. */
+const db = h('input', { type: 'number', min: '0', value: '0', 'aria-label': 'Database', title: 'Database' });
+/** True while a SELECT is under way: the database of the next line is not known yet. */
+let isSelecting = false;
 
 /** The known commands, fetched only once because the reply is long. @type {Known[]} */
 let known = [];
@@ -20,11 +32,6 @@ let known = [];
 /** @param {import('./app.js').App} app */
 export function commands(app) {
   let place = typed.length;
-  const output = h(
-    'div.output',
-    { role: 'log', 'aria-label': 'Replies' },
-    h('p.none', 'Replies appear here. Blocking commands, MONITOR and SUBSCRIBE need redis-cli.'),
-  );
   const proposals = h('div.proposals');
   const input = h('input.mono', {
     id: 'command',
@@ -35,7 +42,6 @@ export function commands(app) {
     spellcheck: false,
     enterkeyhint: 'send',
   });
-  const db = h('input', { type: 'number', min: '0', value: '0', 'aria-label': 'Database', title: 'Database' });
   const mayWrite = h('input', { type: 'checkbox', id: 'may-write' });
 
   const propose = () => {
@@ -83,37 +89,23 @@ export function commands(app) {
     const line = String(input['value']).trim();
     const words = wordsOf(line);
     if (line === '') return;
+    const answer = addEntry(line);
     if (words === undefined)
-      return answer(line, '(error) A quote is not closed, or a word follows it without a space.', true);
+      return answer('(error) A quote is not closed, or a word follows it without a space.', true);
     typed.push(line);
     typed.splice(0, typed.length - LINES_KEPT);
     place = typed.length;
     input['value'] = '';
     propose();
-    const name = String(words[0]).toLowerCase();
-    if (TRANSACTION.has(name))
-      return answer(line, '(error) Each line runs by itself here: a transaction needs redis-cli, or a script.', true);
-    if (name === 'select' && /^\d+$/.test(String(words[1]))) {
-      db['value'] = words[1];
-      return answer(line, 'OK', false);
-    }
     try {
-      const [reply] = await runAll([words], { db: Number(db['value']), write: mayWrite['checked'] });
-      answer(line, replyText(reply), errorOf(reply) !== undefined);
+      const reply = await replyTo(words, mayWrite['checked']);
+      answer(replyText(reply), errorOf(reply) !== undefined);
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      answer(
-        line,
-        `(error) ${error.message}${app.mayWrite && / writes, /.test(error.message) ? ' Tick "allow writes" to run it.' : ''}`,
-        true,
-      );
+      if (error instanceof LoggedOut) throw error;
+      const { message } = /** @type {Error} */ (error);
+      const needsTick = error instanceof Refused && app.who.mayWriteAny && / writes, /.test(message);
+      answer(`(error) ${message}${needsTick ? ' Tick "allow writes" to run it.' : ''}`, true);
     }
-  };
-  /** @param {string} line @param {string} text @param {boolean} isBad */
-  const answer = (line, text, isBad) => {
-    output.querySelector('.none')?.remove();
-    output.prepend(h('div', h('b.mono', line), h(isBad ? 'pre.fault' : 'pre', clipped(text, REPLY_CHARS))));
-    while (output.childElementCount > LINES_KEPT) output.lastElementChild?.remove();
   };
 
   return {
@@ -132,7 +124,7 @@ export function commands(app) {
           },
           input,
           h('label.check', 'db', db),
-          app.mayWrite && h('label.check', mayWrite, 'allow writes'),
+          app.who.mayWriteAny && h('label.check', mayWrite, 'allow writes'),
           h('button.main', { type: 'submit', id: 'run' }, 'Run'),
         ),
         proposals,
@@ -141,11 +133,44 @@ export function commands(app) {
     ),
     update: once(async () => {
       input.focus({ preventScroll: true });
-      if (known.length > 0) return;
+      if (known.length > 0 || !app.may('COMMAND DOCS')) return;
       const [docs] = await runAll([['COMMAND', 'DOCS']]);
       if (errorOf(docs) === undefined) known = knownOf(docs);
       propose();
     }),
+  };
+}
+
+/** @param {import('./format.js').Bytes[]} words @param {boolean} write */
+async function replyTo(words, write) {
+  const name = String(words[0]).toLowerCase();
+  if (TRANSACTION.has(name))
+    throw new Refused('Each line runs by itself here: a transaction needs redis-cli, or a script.');
+  if (name === 'select') return select(words);
+  if (isSelecting) throw new Refused('Not sent: the SELECT before it has no reply yet.');
+  // Any line may change something, as CONFIG SET does without being a write. So each goes by `ask`, with an id.
+  return (await ask('run', { commands: [words], db: Number(db['value']), write })).replies[0];
+}
+
+/** @param {import('./format.js').Bytes[]} words */
+async function select([, number, ...rest]) {
+  if (!/^\d+$/.test(String(number)) || rest.length > 0) throw new Refused('SELECT takes the number of a database.');
+  isSelecting = true;
+  const [reply] = (await query('select', { db: Number(number) }).finally(() => (isSelecting = false))).replies;
+  if (errorOf(reply) === undefined) db['value'] = number;
+  return reply;
+}
+
+/** Shows a line at once, and returns a function that puts its reply below it. @param {string} line */
+function addEntry(line) {
+  const reply = h('pre.dim', '…');
+  output.querySelector('.none')?.remove();
+  output.prepend(h('div', h('b.mono', line), reply));
+  while (output.childElementCount > LINES_KEPT) output.lastElementChild?.remove();
+  const timer = setTimeout(() => put(reply, 'No answer yet. The command may still run.'), LATE_MS);
+  return (/** @type {string} */ text, /** @type {boolean} */ isBad) => {
+    clearTimeout(timer);
+    reply.replaceWith(h(isBad ? 'pre.fault' : 'pre', clipped(text, REPLY_CHARS)));
   };
 }
 

@@ -36,14 +36,40 @@ function fill(node, ...children) {
 }
 
 /**
- * Replaces the node's children.
+ * Replaces the node's children. If one of them has the keyboard's focus, its successor gets it.
  * @template {Element} T @param {T} node @param {...(Child | Child[])} children @returns {T}
  */
 export function put(node, ...children) {
+  const refocus = keepFocus(node);
   node.replaceChildren();
   fill(node, ...children);
+  refocus();
   return node;
 }
+
+/**
+ * Notes which element within `node` has the focus. Returns a function that focuses it again, or the element that has
+ * taken its place.
+ * @param {Element} node
+ */
+function keepFocus(node) {
+  const focused = document.activeElement;
+  if (!(focused instanceof HTMLElement) || focused === node || !node.contains(focused)) return () => {};
+  const identity = identityOf(focused);
+  const alike = () => [...node.querySelectorAll(focused.localName)].filter((one) => identityOf(one) === identity);
+  const place = alike().indexOf(focused);
+  return () => {
+    const successor = focused.isConnected ? focused : alike()[place];
+    if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
+  };
+}
+
+/** Names an element by its purpose and its row: the focus must never move to the same button of another row. @param {Element} one */
+const identityOf = (one) =>
+  JSON.stringify([
+    one.id || (one.getAttribute('aria-label') ?? one.getAttribute('href') ?? one.textContent),
+    one.closest('tr')?.firstElementChild?.textContent,
+  ]);
 
 const ICONS = {
   overview: 'M3 12h4l3-8 4 16 3-8h4',
@@ -127,6 +153,8 @@ export const tiles = (figures) => figures.map(([label, value]) => h('div.tile', 
  * @param {string} title @param {string} text @param {string} action @returns {Promise<boolean>}
  */
 export function confirmed(title, text, action) {
+  // The page may refresh behind the dialog.
+  const refocus = keepFocus(document.body);
   return new Promise((resolve) => {
     const dialog = h(
       'dialog',
@@ -140,6 +168,7 @@ export function confirmed(title, text, action) {
     );
     dialog.addEventListener('close', () => {
       dialog.remove();
+      refocus();
       resolve(dialog.returnValue === 'yes');
     });
     document.body.append(dialog);

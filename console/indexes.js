@@ -4,6 +4,7 @@ import { card, h, put, table } from './dom.js';
 import { short, shown } from './format.js';
 import { linkOf } from './links.js';
 import { linkedQuery, queryCard, queryLink } from './query.js';
+import { readAt } from './refresh.js';
 
 /** @typedef {import('./app.js').App} App */
 /** @typedef {import('./format.js').Bytes} Bytes */
@@ -36,6 +37,7 @@ export function indexes(app) {
   let isUpdating = false;
   const list = h('div', { id: 'indexes' });
   const opened = h('div.page');
+  const time = readAt();
   const failures = app.who.shard === '' ? 'Failures' : `Failures in ${app.who.shard}`;
 
   const draw = () =>
@@ -55,6 +57,7 @@ export function indexes(app) {
     /** @type {Bytes[]} */
     const names = await run(['FT._LIST']);
     isListed = true;
+    time.renew();
     all = names.map((name) => ({ name })).sort((a, b) => shown(a.name).localeCompare(shown(b.name)));
     const first = all.filter(({ name }) => shown(name) === chosen);
     if (chosen !== '' && first.length === 0) open({ name: chosen, problem: `There is no index ${chosen}.` });
@@ -89,7 +92,11 @@ export function indexes(app) {
     node: h(
       'div.page',
       h('h1', 'Indexes'),
-      card('Search indexes', [h('button.small', { id: 'refresh', onclick: refresh }, 'Refresh')], list),
+      card(
+        'Search indexes',
+        [h('div.actions', time.node, h('button.small', { id: 'refresh', onclick: refresh }, 'Refresh'))],
+        list,
+      ),
       opened,
     ),
     update,

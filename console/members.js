@@ -13,7 +13,7 @@ export function members(app) {
   /** @param {import('./api.js').Command} command @param {string} said */
   const change = (command, said) =>
     app.attempt(async () => {
-      await run(command);
+      await run(command, { write: true });
       toast(said);
       await load();
     });
@@ -45,7 +45,7 @@ export function members(app) {
             one['sync-ms'] === undefined ? 'unknown' : `${one['sync-ms']} ms`,
             h(
               'div.actions',
-              isLeader || !isUp || !hasData || one.role === 'learner'
+              !app.may('HOLDFAST TRANSFER') || isLeader || !isUp || !hasData || one.role === 'learner'
                 ? null
                 : h(
                     'button.small',
@@ -63,7 +63,7 @@ export function members(app) {
                     },
                     'Transfer',
                   ),
-              !leads || isLeader
+              !app.may('HOLDFAST REMOVENODE') || !leads || isLeader
                 ? null
                 : h(
                     'button.small.danger',
@@ -94,7 +94,7 @@ export function members(app) {
     const leader = status?.members.find((one) => one['name'] === status.leader);
     put(
       lead,
-      leads || leader === undefined
+      leads || leader === undefined || !(app.may('HOLDFAST ADDNODE') || app.may('HOLDFAST REMOVENODE'))
         ? null
         : h(
             'p.dim',
@@ -103,7 +103,7 @@ export function members(app) {
             '.',
           ),
     );
-    put(form, leads ? addForm() : null);
+    put(form, leads && app.may('HOLDFAST ADDNODE') ? addForm() : null);
   };
 
   const addForm = () => {

@@ -1,7 +1,7 @@
 // The overview page: members, leader, alerts, and charts of this node or all nodes for up to a week.
 import { ask } from './api.js';
 import { Chart } from './charts.js';
-import { h, put, tiles as tilesOf } from './dom.js';
+import { h, put, tiles } from './dom.js';
 import { bytes, count, micros } from './format.js';
 import { aligned, Samples } from './samples.js';
 import { allShards } from './shards.js';
@@ -14,6 +14,8 @@ const RANGES = /** @type {const} */ ([
 ]);
 /** Length of the first range, which has the live samples. */
 const LIVE_SECONDS = 15 * 60;
+/** Interval at which a long range is read again. It gets a new point once a minute. */
+const KEPT_EVERY_MS = 30_000;
 const COLOURS = ['one', 'two', 'three', 'four', 'five', 'six', 'seven'];
 /** @typedef {Record<string, number[]>} Fields */
 /** @typedef {(fields: Fields) => (number | null)[]} Pick */
@@ -137,7 +139,7 @@ export function overview(app) {
   const alerts = h('div.alerts');
   const standby = h('p.dim.note');
   const tier = h('p.dim.note');
-  const tiles = h('div.tiles');
+  const figures = h('div', { id: 'figures' });
   const note = h('p.dim.note');
   const place = h('div.charts');
   let [hours, isOfAll] = [0, false];
@@ -145,8 +147,10 @@ export function overview(app) {
   let charts = [];
   /** The nodes that have a line in the charts; empty: the charts show only this node. */
   let drawn = '';
-  let samples = new Samples();
-  let loadedMs = 0;
+  /** The samples of the last minutes. The figures come from them in every range. */
+  let live = new Samples();
+  /** Time at which the long range was read. */
+  let keptMs = -Infinity;
   let asked = 0;
 
   /** @param {string} names @param {() => Chart[]} make */
@@ -161,19 +165,36 @@ export function overview(app) {
     );
   };
 
-  /** Loads the samples. Only the answer to the latest request is shown. */
+  /** @param {Record<string, string>} query */
+  const askSamples = async (query) => {
+    const answer = await ask(`samples?${new URLSearchParams({ ...query, ...(isOfAll && { others: '' }) })}`);
+    return { answers: { [app.who.node]: answer, ...answer.others }, missing: answer.missing ?? [] };
+  };
+
+  /** Loads the samples. Only the answers to the latest call are shown. */
   const load = async () => {
     const own = ++asked;
-    const query = {
-      ...(hours === 0 ? { since: String(samples.since) } : { hours: String(hours) }),
-      ...(isOfAll ? { others: '' } : {}),
-    };
-    const answer = await ask(`samples?${new URLSearchParams(query)}`);
+    const { answers, missing } = await askSamples({ since: String(live.since) });
     if (own !== asked) return;
-    loadedMs = Date.now();
-    // For the long ranges each answer is complete, and replaces the earlier points.
-    if (hours > 0) samples = new Samples();
-    const byNode = samples.add({ [app.who.node]: answer, ...answer.others });
+    const byNode = live.add(answers);
+    // A node that does not answer keeps its line, but its last sample is not current.
+    showFigures(
+      figures,
+      Object.keys(answers).map((name) => [name, byNode[name]]),
+      isOfAll ? missing : undefined,
+      shard,
+    );
+    if (hours === 0) return showCharts(byNode);
+    if (Date.now() - keptMs > KEPT_EVERY_MS) {
+      const range = await askSamples({ hours: String(hours) });
+      if (own !== asked) return;
+      keptMs = Date.now();
+      showCharts(new Samples().add(range.answers));
+    }
+  };
+
+  /** @param {Record<string, Fields>} byNode */
+  const showCharts = (byNode) => {
     const times = byNode[app.who.node]?.['time'] ?? [];
     const seconds = hours === 0 ? LIVE_SECONDS : hours * 3600;
     if (isOfAll) {
@@ -196,10 +217,9 @@ export function overview(app) {
           : isKept
             ? ''
             : `This history is lost when the node restarts: ${app.who.historyIsNotKept}.`;
-    if (hours === 0) showTiles(tiles, byNode[app.who.node] ?? {}, shard);
   };
   const again = () => {
-    samples = new Samples();
+    [live, keptMs] = [new Samples(), -Infinity];
     void app.attempt(load);
   };
 
@@ -213,6 +233,7 @@ export function overview(app) {
       tier,
       h(
         'div.bar',
+        { hidden: !app.may('INFO') },
         choice(
           'Nodes shown',
           [
@@ -229,7 +250,7 @@ export function overview(app) {
           again();
         }),
       ),
-      tiles,
+      figures,
       note,
       place,
     ),
@@ -243,8 +264,7 @@ export function overview(app) {
         alerts,
         app.alerts.map(({ kind, text, advice }) => h('p', h(`i.dot.${kind}`), `${text}. ${advice}.`)),
       );
-      // The long ranges change only once a minute.
-      if (hours === 0 || Date.now() - loadedMs > 30_000) await load();
+      if (app.may('INFO')) await load();
     },
     close: () => charts.forEach((chart) => chart.close()),
   };
@@ -269,21 +289,40 @@ function standbyText(info) {
   return `Standby of the primary at ${primary}: ${count(Number(seconds))} s and ${count(Number(entries))} entries behind`;
 }
 
-/** @param {HTMLElement} place @param {Fields} fields of this node @param {string} shard */
-function showTiles(place, fields, shard) {
+/**
+ * Shows the newest figures, and says whose they are.
+ * @param {HTMLElement} place @param {[name: string, fields: Fields][]} nodes those that have answered
+ * @param {string[] | undefined} missing the other members; undefined: only this node was asked @param {string} shard
+ */
+function showFigures(place, nodes, missing, shard) {
   const where = shard === '' ? '' : ` in ${shard}`;
+  const [summed, highest] = missing === undefined ? ['', ''] : [', total', ', highest'];
   /** @param {string} name */
-  const last = (name) => fields[name]?.at(-1) ?? 0;
+  const newest = (name) => nodes.map(([, fields]) => fields[name]?.at(-1) ?? 0);
+  /** @param {string} name */
+  const sum = (name) => newest(name).reduce((all, value) => all + value, 0);
+  /** @param {string} name */
+  const most = (name) => newest(name).reduce((all, value) => Math.max(all, value), 0);
+  const names = nodes.map(([name]) => name).sort();
   put(
     place,
-    tilesOf([
-      ['commands / s', count(last('reads') + last('writes'))],
-      ['p99 latency', micros(last('replyP99Us'))],
-      [`keys${where}`, count(last('keys'))],
-      [`memory${where}`, bytes(last('memoryBytes'))],
-      ['clients', count(last('clients'))],
-      ['load', percent(last('busy'))],
-    ]),
+    h(
+      'div.tiles',
+      tiles([
+        [`commands / s${summed}`, count(sum('reads') + sum('writes'))],
+        [`p99 latency${highest}`, micros(most('replyP99Us'))],
+        // Every node has all keys.
+        [`keys${where}`, count(most('keys'))],
+        [`memory${where}${highest}`, bytes(most('memoryBytes'))],
+        [`clients${summed}`, count(sum('clients'))],
+        [`load${highest}`, percent(most('busy'))],
+      ]),
+    ),
+    h(
+      'small',
+      `Now, on ${names.join(', ')}.`,
+      missing?.length ? h('span.warn', ` Missing: ${missing.join(', ')}.`) : null,
+    ),
   );
 }
 

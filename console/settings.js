@@ -2,6 +2,7 @@
 import { ask, run } from './api.js';
 import { h, put, toast } from './dom.js';
 import { once } from './keys.js';
+import { refresher } from './refresh.js';
 
 /**
  * @typedef {{ name: string, group: string, docs: string, canChange: boolean, replicated: boolean, fixed: boolean,
@@ -23,13 +24,13 @@ export function settings(app) {
   });
   const changed = h('input', { type: 'checkbox', onchange: () => show() });
 
-  const load = async () => {
+  const { load, node: refresh } = refresher(app, async () => {
     directives = await ask('directives');
     /** @type {string[]} */
     const pairs = await run(['CONFIG', 'GET', '*']);
     values = new Map(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1] ?? '']] : [])));
     show();
-  };
+  });
 
   const show = () => {
     const wanted = filter['value'].trim().toLowerCase();
@@ -67,8 +68,8 @@ export function settings(app) {
           isChanged(one) ? 'code.own' : 'code',
           one.sensitive ? secretText(values.get(one.name)) : value === '' ? '(empty)' : value,
         ),
-        one.canChange && (app.mayWrite || !one.replicated)
-          ? h('button.small', { onclick: () => void app.attempt(edit) }, 'Change')
+        one.canChange && app.may('CONFIG SET') && (app.mayWrite || !one.replicated)
+          ? h('button.small', { 'aria-label': `Change ${one.name}`, onclick: () => void app.attempt(edit) }, 'Change')
           : null,
       );
     const edit = async () => {
@@ -89,7 +90,7 @@ export function settings(app) {
             onsubmit: (/** @type {Event} */ event) => {
               event.preventDefault();
               void app.attempt(async () => {
-                await run(['CONFIG', 'SET', one.name, input['value']]);
+                await run(['CONFIG', 'SET', one.name, input['value']], { write: true });
                 await load();
                 toast(
                   one.replicated
@@ -114,31 +115,25 @@ export function settings(app) {
     );
   };
 
+  const rewrite = async () => {
+    await run(['CONFIG', 'REWRITE'], { write: true });
+    toast('Saved to the configuration file.');
+  };
+  const save = h('button', { onclick: () => app.attempt(rewrite) }, 'Save to the configuration file');
+  const loadFirst = once(load);
+
   return {
     node: h(
       'div.page',
-      h('div.bar', h('h1', 'Settings'), h('label.check', changed, 'only non-default values')),
+      h('div.bar', h('h1', 'Settings'), h('label.check', changed, 'only non-default values'), refresh),
       filter,
       list,
-      h(
-        'div.bar',
-        h('p.dim', 'Changes last until the node restarts, except those marked "all nodes".'),
-        !app.info['config_file']
-          ? null
-          : h(
-              'button',
-              {
-                onclick: () =>
-                  app.attempt(async () => {
-                    await run(['CONFIG', 'REWRITE']);
-                    toast('Saved to the configuration file.');
-                  }),
-              },
-              'Save to the configuration file',
-            ),
-      ),
+      h('div.bar', h('p.dim', 'Changes last until the node restarts, except those marked "all nodes".'), save),
     ),
-    update: once(load),
+    update: () => {
+      save.hidden = !app.info['config_file'] || !app.may('CONFIG REWRITE');
+      return loadFirst();
+    },
   };
 }
 

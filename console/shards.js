@@ -146,25 +146,28 @@ export function shards(app) {
     const mostBytes = reports.reduce((most, { usedBytes }) => Math.max(most, usedBytes), 1);
     const faults = app.alerts.filter(({ name }) => /^s(hard|lot)/.test(name));
     const moves = moveRows(reports);
-    put(node, h('h1', 'Shards'), allShards(app));
-    if (reports.length === 0) return;
     const rows = reports.map((report) => rowOf(app, report, mostBytes));
-    node.append(
-      card(
-        'Each shard',
-        h('div', { id: 'shards' }, table(['Shard', 'State', 'Slots', 'Keys', 'Memory', 'Members'], rows)),
-        faults.map(({ kind, text }) => h(kind === 'bad' ? 'p.fault' : 'p.warn', `${text}.`)),
-      ),
-      card(
-        'Moves',
-        h('div', { id: 'moves' }, table(['From', 'To', 'Left to move', 'State'], moves, 'No slots are moving.')),
-        moves.length === 0
-          ? h('p.dim', h('code', 'holdfast shards rebalance'), ' plans moves that even out slots or memory.')
-          : h('p.dim', 'Both shards count the keys of a batch while it moves.'),
-      ),
-    );
     const outsiders = reports.flatMap((report) => report.outsiders ?? []).map((report) => outsiderRow(app, report));
-    if (outsiders.length > 0) node.append(card('Other clusters', table(['Name', 'Cluster', 'State'], outsiders)));
+    put(
+      node,
+      h('h1', 'Shards'),
+      allShards(app),
+      reports.length > 0 && [
+        card(
+          'Each shard',
+          h('div', { id: 'shards' }, table(['Shard', 'State', 'Slots', 'Keys', 'Memory', 'Members'], rows)),
+          faults.map(({ kind, text }) => h(kind === 'bad' ? 'p.fault' : 'p.warn', `${text}.`)),
+        ),
+        card(
+          'Moves',
+          h('div', { id: 'moves' }, table(['From', 'To', 'Left to move', 'State'], moves, 'No slots are moving.')),
+          moves.length === 0
+            ? h('p.dim', h('code', 'holdfast shards rebalance'), ' plans moves that even out slots or memory.')
+            : h('p.dim', 'Both shards count the keys of a batch while it moves.'),
+        ),
+      ],
+      outsiders.length > 0 && card('Other clusters', table(['Name', 'Cluster', 'State'], outsiders)),
+    );
   };
   return { node, update };
 }

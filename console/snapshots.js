@@ -1,9 +1,13 @@
-// The snapshots page: the newest snapshot, the archive's lag, what can be restored and whether that was verified,
+// The snapshots page: all snapshots, the archive's lag, what can be restored and whether that was verified,
 // the expected time of a restart, and the command for a point-in-time restore.
-import { fieldsOf, run, runAll, errorOf } from './api.js';
-import { card, copyButton, h, put, toast } from './dom.js';
+import { ask, errorOf, fieldsOf, run, runAll } from './api.js';
+import { card, copyButton, h, put, table, toast } from './dom.js';
 import { bytes, count, moment, span } from './format.js';
 import { once } from './keys.js';
+import { refresher } from './refresh.js';
+
+/** Longer than the node's own limit for two listings: the one under way, and ours. */
+const LISTING_MS_MAX = 130_000;
 
 /** @type {Record<string, string>} */
 const STATES = {
@@ -24,8 +28,10 @@ export function snapshots(app) {
   const restorable = h('div', { id: 'restorable' });
   const verification = h('div', { id: 'verification' });
   const restart = h('div', { id: 'restart' });
+  const all = listCard(app);
   let intervalText = 'automatically';
   const loadInterval = once(async () => {
+    if (!app.may('CONFIG GET')) return;
     const [reply] = await runAll([['CONFIG', 'GET', 'snapshot-interval']]);
     if (errorOf(reply) === undefined)
       intervalText = `${span(Number(reply[1]))} after the first write, or after snapshot-log-bytes of them`;
@@ -36,6 +42,7 @@ export function snapshots(app) {
     const last = fieldsOf(published);
     const now = fieldsOf(snapshotter);
     const state = String(now['state']);
+    all.follow(last['index'] ?? 0);
     put(
       newest,
       published === null
@@ -73,7 +80,7 @@ export function snapshots(app) {
       id: 'snapshot',
       onclick: () =>
         app.attempt(async () => {
-          await run(['BGSAVE']);
+          await run(['BGSAVE'], { write: true });
           toast('A snapshot is being made.');
           await load();
         }),
@@ -85,8 +92,13 @@ export function snapshots(app) {
     node: h(
       'div.page',
       h('h1', 'Snapshots'),
-      h('div.halves', card('Newest snapshot', [make], newest), card('Archive of the log', archive)),
+      h(
+        'div.halves',
+        card('Newest snapshot', [app.may('BGSAVE') && make], newest),
+        card('Archive of the log', archive),
+      ),
       h('div.halves', card('Can be restored', restorable), card('Last verification', verification)),
+      all.node,
       card('Expected restart of this node', restart),
       restore,
     ),
@@ -96,6 +108,46 @@ export function snapshots(app) {
     },
   };
 }
+
+/** As in src/server/console/snapshot-list.ts. @typedef {{ index: number, storedBytes: number, timeMs?: number, digest?: string, fault?: string }} Listed */
+
+/**
+ * Returns the card with all snapshots. A listing costs requests to the store, so `follow` repeats it only for a new
+ * snapshot. The rest of the page does not wait for it.
+ * @param {import('./app.js').App} app
+ */
+function listCard(app) {
+  const list = h('div', { id: 'snapshots' }, h('p.none', 'Reading the object store…'));
+  /** @type {number | undefined} */
+  let listedIndex;
+  const { load, node: refresh } = refresher(app, async () => {
+    /** @type {{ snapshots?: Listed[], fault?: string }} */
+    const { snapshots = [], fault } = await ask('snapshots', undefined, LISTING_MS_MAX);
+    put(
+      list,
+      fault === undefined
+        ? table(['Log entry', 'Data as of', 'Size', 'Digest'], snapshots.map(rowOf), 'The object store has none.')
+        : h('p.fault', `The snapshots cannot be listed: ${fault}`),
+    );
+  });
+  return {
+    node: card('All snapshots', [refresh], list),
+    /** @param {number} newestIndex */
+    follow: (newestIndex) => {
+      if (newestIndex === listedIndex) return;
+      listedIndex = newestIndex;
+      void app.attempt(load).then((isListed) => isListed || (listedIndex = undefined));
+    },
+  };
+}
+
+/** @param {Listed} snapshot */
+const rowOf = ({ index, storedBytes, timeMs, digest, fault }) => [
+  h('span.number', String(index)),
+  timeMs === undefined ? h('span.warn', `Not usable: ${fault}`) : moment(timeMs),
+  h('span.nowrap', bytes(storedBytes)),
+  digest && h('code', digest),
+];
 
 /** @param {Record<string, string>} info some sections of INFO */
 function restartOf(info) {
@@ -179,6 +231,7 @@ function restoreCard(app) {
     ].join(' \\\n  ');
   };
   const fill = once(async () => {
+    if (!app.may('CONFIG GET')) return;
     const replies = await runAll([
       ['CONFIG', 'GET', 'object-store'],
       ['CONFIG', 'GET', 'dir'],

@@ -3,9 +3,11 @@ import { fieldsOf, run, runAll } from './api.js';
 import { card, confirmed, h, put, table, toast } from './dom.js';
 import { shown } from './format.js';
 import { once } from './keys.js';
+import { refresher } from './refresh.js';
 
 /** @param {import('./app.js').App} app */
 export function users(app) {
+  const [maySet, mayDelete] = [app.may('ACL SETUSER'), app.may('ACL DELUSER')];
   const list = h('div');
   const name = h('input', {
     id: 'user-name',
@@ -31,7 +33,7 @@ export function users(app) {
     spellcheck: false,
   });
 
-  const load = async () => {
+  const { load, node: refresh } = refresher(app, async () => {
     /** @type {string[]} */
     const names = await run(['ACL', 'USERS']);
     const all = (await runAll(names.map((one) => ['ACL', 'GETUSER', one]))).map(fieldsOf);
@@ -59,21 +61,22 @@ export function users(app) {
             cell('commands'),
             cell('keys'),
             cell('channels'),
-            app.mayWrite &&
+            (maySet || mayDelete) &&
               h(
                 'div.actions',
-                h(
-                  'button.small',
-                  {
-                    'aria-label': `Change ${shown(user)}`,
-                    onclick: () => {
-                      name['value'] = user;
-                      rules.focus();
+                maySet &&
+                  h(
+                    'button.small',
+                    {
+                      'aria-label': `Change ${shown(user)}`,
+                      onclick: () => {
+                        name['value'] = user;
+                        rules.focus();
+                      },
                     },
-                  },
-                  'Change',
-                ),
-                user === 'default'
+                    'Change',
+                  ),
+                user === 'default' || !mayDelete
                   ? null
                   : h(
                       'button.small.danger',
@@ -85,13 +88,13 @@ export function users(app) {
         }),
       ),
     );
-  };
+  });
   /** @param {string} user */
   const remove = async (user) => {
     if (!(await confirmed('Delete this user?', `${shown(user)} is logged out on all nodes at once.`, 'Delete'))) return;
     await app.attempt(async () => {
-      await run(['ACL', 'DELUSER', user], { write: true });
-      toast('Deleted.');
+      const deleted = await run(['ACL', 'DELUSER', user], { write: true });
+      toast(deleted === 0 ? 'That user no longer exists.' : 'Deleted.');
       await load();
     });
   };
@@ -109,31 +112,32 @@ export function users(app) {
     node: h(
       'div.page',
       h('h1', 'Users'),
-      card('Users and permissions', list),
+      card('Users and permissions', [refresh], list),
       !app.mayWrite
         ? h('p.dim', 'A standby has the users of its primary: change them there.')
-        : card(
-            'Add a user, or add rules to one',
-            h(
-              'form.search',
-              {
-                onsubmit: (/** @type {Event} */ event) => {
-                  event.preventDefault();
-                  void app.attempt(set);
+        : maySet &&
+            card(
+              'Add a user, or add rules to one',
+              h(
+                'form.search',
+                {
+                  onsubmit: (/** @type {Event} */ event) => {
+                    event.preventDefault();
+                    void app.attempt(set);
+                  },
                 },
-              },
-              name,
-              password,
-              rules,
-              h('button.main', { type: 'submit', id: 'set-user' }, 'Set'),
+                name,
+                password,
+                rules,
+                h('button.main', { type: 'submit', id: 'set-user' }, 'Set'),
+              ),
+              h(
+                'p.dim',
+                "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +
+                  'keys, &pattern for channels, +command and +@category to allow, - to deny, reset to clear all. A new ' +
+                  "user is off until it is set on. A new password replaces all of the user's passwords.",
+              ),
             ),
-            h(
-              'p.dim',
-              "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +
-                'keys, &pattern for channels, +command and +@category to allow, - to deny, reset to clear all. A new ' +
-                "user is off until it is set on. A new password replaces all of the user's passwords.",
-            ),
-          ),
     ),
     update: once(load),
   };

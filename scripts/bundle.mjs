@@ -16,6 +16,7 @@ const ENTRIES = {
   'cli/sick-disk': 'cli/chaos/sick-disk',
   'cli/stopped-clocks': 'cli/stopped-clocks',
   'node/consensus-thread': 'node/consensus-thread',
+  'node/snapshot-list-thread': 'node/snapshot-list-thread',
   'node/snapshot-sums-thread': 'node/snapshot-sums-thread',
   'node/restore-thread': 'node/restore-thread',
   'node/io-thread': 'node/io-thread',

@@ -5,7 +5,7 @@ import { isReply } from '../base/refusals/frozen-replies.ts';
 import { errorOf, RespClient } from '../client/resp-client.ts';
 import { chooseStore } from '../node/store-options.ts';
 import { print, ProgressLine, sizeText, tableText, timeText } from '../platform/terminal.ts';
-import { type Catalog, isCopy, readCatalog, segmentChain } from '../snapshots/archive/catalog.ts';
+import { type Catalog, isCopy, readCatalog, segmentChain, storedBytesOf } from '../snapshots/archive/catalog.ts';
 import { restorableSpan } from '../snapshots/archive/restorable-span.ts';
 import { soundSnapshots } from '../snapshots/archive/stored-snapshot.ts';
 import { readVerification } from '../snapshots/archive/verification-record.ts';
@@ -42,14 +42,13 @@ async function list(args: string[]): Promise<void> {
   const catalog = await readCatalog(store, clusterId);
   print(`cluster ${clusterId} in ${store.location}`);
   const rows = catalog.snapshots.map((snapshot) => {
-    const bytes = snapshot.objects.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
     const { manifest } = snapshot;
     const sound = isCopy(snapshot) ? 'a copy, checked when it was made' : 'verified when it was made';
     const state = manifest === undefined ? (snapshot.fault ?? 'no manifest') : sound;
     return [
       String(snapshot.index),
       manifest === undefined ? '' : timeText(manifest.timeMs),
-      sizeText(bytes),
+      sizeText(storedBytesOf(snapshot.objects)),
       manifest?.digest ?? '',
       manifest?.encryptionKeyId ?? '',
       state,

@@ -2,15 +2,16 @@
 // run as the logged-in user.
 //
 // What must hold: without a login, the console tells only whether one needs a password. A write runs only if the page
-// says that it wants one, and never on a standby.
-import { isRecord } from '../../base/checks.ts';
+// says that it wants one, and never on a standby. A request with an id runs once. A page acts only under the login
+// that it began with.
+import { isCount, isRecord } from '../../base/checks.ts';
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
 import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.ts';
 import type { ServerHost } from '../host.ts';
 import { type AskOptions, missingOf } from '../peer-questions.ts';
 import { jsonCodec, NOTHING, TEXT, type Topic } from '../peer-topics.ts';
-import { commandError } from './command-guard.ts';
+import { commandError, offersTo } from './command-guard.ts';
 import { requestError, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
 import { answerHotKeys, type HotKeysHost, watchHotKeys } from './hot-keys.ts';
@@ -18,8 +19,10 @@ import { jsonOf, commandFromJson } from './json-replies.ts';
 import { KeyHistory, type StartReplay } from './key-history.ts';
 import type { ArgList } from './local-client.ts';
 import { type Login, Logins, type Seen } from './logins.ts';
+import { REQUEST_ID_CHARS_MAX } from './recent-answers.ts';
 import { SAMPLE_FIELDS } from './samples.ts';
 import { slowCommands } from './slow-commands.ts';
+import type { ListSnapshots } from './snapshot-list.ts';
 
 type Host = HotKeysHost &
   Pick<
@@ -66,6 +69,8 @@ export interface ConsoleOptions {
   readonly hostName: string;
   /** Absent if the node has no object store. */
   readonly startReplay?: StartReplay | undefined;
+  /** Absent if the node has no object store. */
+  readonly listSnapshots?: ListSnapshots | undefined;
 }
 
 interface Question {
@@ -109,17 +114,31 @@ export class Console implements HttpApp {
       if (asset !== undefined)
         return { status: 200, headers: { ...SAFE_HEADERS, 'content-type': asset.type }, body: asset.body };
     }
-    const login = this.#logins.find(tokenOf(request));
+    const login = this.#loginOf(request);
     if (method === 'GET' && name === 'who')
       return json(
         200,
         login === undefined ? { needsPassword: !this.#options.server.accounts.isOpen } : this.#who(login),
       );
     if (login === undefined) return json(401, { error: 'Log in first.' });
-    return (
+    const run = async (): Promise<HttpAnswer> =>
       (await this.#answerUser(login, request, name)) ??
-      json(404, { error: `There is no ${method} ${path.slice(0, 100)}.` })
+      json(404, { error: `There is no ${method} ${path.slice(0, 100)}.` });
+    const id = request.headers['idempotency-key'];
+    if (id === undefined) return run();
+    if (id.length > REQUEST_ID_CHARS_MAX)
+      return json(400, { error: `A request's id may have ${REQUEST_ID_CHARS_MAX} characters.` });
+    return (
+      login.answers.once(id, run) ??
+      json(409, { error: 'UNCERTAIN the request arrived twice and ran once, but its reply is no longer kept' })
     );
+  }
+
+  /** All tabs share the cookie, so another tab may have replaced the login that this page names. */
+  #loginOf(request: HttpRequest): Login | undefined {
+    const login = this.#logins.find(tokenOf(request));
+    const named = request.headers['holdfast-login'];
+    return named === undefined || named === login?.id ? login : undefined;
   }
 
   /** Names of this machine for browsers. */
@@ -149,11 +168,15 @@ export class Console implements HttpApp {
           config: { values },
           nodeId,
         },
+        engine,
         group,
+        table,
       },
     } = this.#options;
     return {
+      login: login.id,
       user: login.user,
+      ...offersTo(login.account, table, engine.machine.old, this.#readOnly !== undefined),
       node: group.member(nodeId)?.name ?? values['node-id'],
       // Both ports are equally far apart on all members.
       httpPortOffset: values['http-port'] - clientPortOf(values),
@@ -192,6 +215,8 @@ export class Console implements HttpApp {
         return json(200, {}, { 'set-cookie': `${cookieName(request)}=; Path=${ROOT}; Max-Age=0` });
       case 'POST run':
         return this.#run(login, objectOf(request.body));
+      case 'POST select':
+        return this.#select(login, objectOf(request.body)?.['db']);
       case 'POST hot-keys': {
         const found = await watchHotKeys(login.account, server);
         return typeof found === 'string' ? json(403, { error: found }) : json(200, found);
@@ -228,6 +253,8 @@ export class Console implements HttpApp {
         );
       case 'GET clients':
         return this.#clientsOfAll(login);
+      case 'GET snapshots':
+        return this.#snapshots(login);
       case 'GET slow':
         return this.#slowOfAll(login);
       case 'GET samples':
@@ -245,6 +272,18 @@ export class Console implements HttpApp {
       default:
         return undefined;
     }
+  }
+
+  /** Tells the command line whether the user can use a database. Each later request names its own. */
+  async #select(login: Login, db: unknown): Promise<HttpAnswer> {
+    if (!isCount(db)) return json(400, { error: 'A database must be a whole number.' });
+    return json(200, { replies: (await login.ask([['SELECT', String(db)]], db)).map(jsonOf) });
+  }
+
+  async #snapshots(login: Login): Promise<HttpAnswer> {
+    const [reply] = await login.ask([['HOLDFAST', 'SNAPSHOTS']]);
+    if (reply?.kind === 'error') return json(403, { error: reply.text });
+    return json(200, (await this.#options.listSnapshots?.()) ?? { snapshots: [] });
   }
 
   get #slow(): { readonly commands: readonly object[] } {

@@ -6,6 +6,7 @@ import type { RespValue } from '../../resp/reply-parser.ts';
 import type { ServerHost } from '../host.ts';
 import type { SessionView } from '../sessions/session-view.ts';
 import { LocalClient, type ArgList } from './local-client.ts';
+import { RecentAnswers } from './recent-answers.ts';
 
 type Host = Pick<ServerHost, 'accounts' | 'monotonicMs' | 'options' | 'sessions'>;
 
@@ -18,10 +19,14 @@ export const TRIES_MS = 60_000;
 /** Addresses whose attempts are counted. */
 const TRIERS_MAX = 1000;
 const TOKEN_DIGITS = 64;
+const ID_DIGITS = 16;
 export const CLIENT_NAME = 'holdfast-console';
 
 export class Login {
   readonly token: string;
+  /** Name by which a page tells its own login from a later one in the same browser. Unlike the token, it is no secret. */
+  readonly id: string;
+  readonly answers = new RecentAnswers();
   usedMs: number;
   /** Connection that logged in. Whatever ends it, such as an expired token, ends the login. */
   readonly #own: LocalClient;
@@ -34,13 +39,14 @@ export class Login {
   /** Settles after the last question: each needs the connection alone, and two pages may ask at once. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(logins: Logins, token: string, client: LocalClient, account: SessionView['account'], nowMs: number) {
+  constructor(logins: Logins, server: Host, client: LocalClient, account: SessionView['account']) {
     this.#logins = logins;
-    this.token = token;
+    this.token = server.accounts.secret(TOKEN_DIGITS);
+    this.id = server.accounts.secret(ID_DIGITS);
     this.#own = client;
     this.#client = client;
     this.account = account;
-    this.usedMs = nowMs;
+    this.usedMs = server.monotonicMs();
   }
 
   get user(): string {
@@ -197,13 +203,7 @@ export class Logins {
       return { error: error ?? 'the node has closed the connection', isTooOften: false };
     }
     this.#makeRoom();
-    const login = new Login(
-      this,
-      this.#server.accounts.secret(TOKEN_DIGITS),
-      client,
-      connection.account,
-      this.#server.monotonicMs(),
-    );
+    const login = new Login(this, this.#server, client, connection.account);
     this.#byToken.set(login.token, login);
     return login;
   }

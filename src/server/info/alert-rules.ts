@@ -113,7 +113,9 @@ function serviceRules(node: string, { text, number }: Fields, waitsForStore: boo
       'no-leader',
       'critical',
       `${node} knows no leader, so its writes wait`,
-      capitalised(isOut ? '' : text('waiting_reason')) || 'Bring a majority of the members up',
+      // A missing majority is always a waiting reason.
+      capitalised(isOut ? '' : text('waiting_reason')) ||
+        "An election takes a few seconds; if this lasts, read the members' logs",
     ],
     [
       isHeld,

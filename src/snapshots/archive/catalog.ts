@@ -59,6 +59,9 @@ export interface SnapshotFolder {
   readonly modifiedMs: number;
 }
 
+export const storedBytesOf = (objects: readonly ListedObject[]): number =>
+  objects.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+
 export interface StoredSnapshot extends SnapshotFolder {
   readonly manifest: SnapshotManifest | undefined;
   /** Reason why there is no valid manifest. */

@@ -6,7 +6,6 @@
 // - Deletions may stop anywhere: manifests go before their parts, snapshots before segments, old ones first.
 // - Unpublished snapshots stay until they are old: their snapshotter may be about to publish them.
 import { assert } from '../../base/assert.ts';
-import type { ListedObject } from '../../base/interfaces/object-store.ts';
 import {
   type Catalog,
   hasManifest,
@@ -16,6 +15,7 @@ import {
   segmentChain,
   type StoredSegment,
   type StoredSnapshot,
+  storedBytesOf,
 } from './catalog.ts';
 
 /** Longest time between two snapshots that thinning leaves. */
@@ -156,9 +156,6 @@ function thinned(
 }
 
 const timeOf = (snapshot: StoredSnapshot): number => snapshot.manifest?.timeMs ?? 0;
-
-const storedBytesOf = (objects: readonly ListedObject[]): number =>
-  objects.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
 
 function warningsOf(catalog: Catalog, oldest: StoredSnapshot): string[] {
   const chain = segmentChain(catalog.segments, oldest.index);

@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
-import { until } from '../../e2e/lib/until.ts';
+import { PATIENCE_MS, until } from '../../e2e/lib/until.ts';
 
 const program = ['chromium', 'chromium-browser', 'google-chrome'].find(
   (name) => spawnSync(name, ['--version']).status === 0,
@@ -13,6 +13,12 @@ const program = ['chromium', 'chromium-browser', 'google-chrome'].find(
 
 /** The reason to skip browser tests, or undefined. */
 export const browserMissing = program === undefined ? 'chromium is not installed' : undefined;
+
+/** Waits as `until` does. BROWSER_PATIENCE_MS shortens the wait, for a run that is expected to fail. */
+export const patiently: typeof until = (what, condition) =>
+  until(what, condition, { timeoutMs: Number(process.env['BROWSER_PATIENCE_MS'] ?? PATIENCE_MS) });
+
+const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, ArrowUp: 38 } as const;
 
 interface Message {
   readonly id?: number;
@@ -55,18 +61,18 @@ export class Browser {
 
   static async open(width = 1280, height = 900): Promise<Browser> {
     const browser = new Browser();
-    const { targetInfos } = (await browser.#send('Target.getTargets')) as {
+    const { targetInfos } = (await browser.send('Target.getTargets')) as {
       targetInfos: { targetId: string; type: string }[];
     };
     const targetId =
       targetInfos.find(({ type }) => type === 'page')?.targetId ??
-      ((await browser.#send('Target.createTarget', { url: 'about:blank' })) as { targetId: string }).targetId;
+      ((await browser.send('Target.createTarget', { url: 'about:blank' })) as { targetId: string }).targetId;
     browser.#session = (
-      (await browser.#send('Target.attachToTarget', { targetId, flatten: true })) as { sessionId: string }
+      (await browser.send('Target.attachToTarget', { targetId, flatten: true })) as { sessionId: string }
     ).sessionId;
-    await browser.#send('Page.enable');
-    await browser.#send('Runtime.enable');
-    await browser.#send('Log.enable');
+    await browser.send('Page.enable');
+    await browser.send('Runtime.enable');
+    await browser.send('Log.enable');
     await browser.resize(width, height);
     return browser;
   }
@@ -82,7 +88,8 @@ export class Browser {
     else waiting?.reject(new Error(error.message));
   }
 
-  #send(method: string, params: object = {}): Promise<unknown> {
+  /** Sends a command of the DevTools protocol, and returns its result. */
+  send(method: string, params: object = {}): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId;
       this.#waiting.set(id, { resolve, reject });
@@ -93,24 +100,24 @@ export class Browser {
   }
 
   async resize(width: number, height: number, isDark = false): Promise<void> {
-    await this.#send('Emulation.setDeviceMetricsOverride', {
+    await this.send('Emulation.setDeviceMetricsOverride', {
       width,
       height,
       deviceScaleFactor: width < 600 ? 2 : 1,
       mobile: width < 600,
     });
-    await this.#send('Emulation.setEmulatedMedia', {
+    await this.send('Emulation.setEmulatedMedia', {
       features: [{ name: 'prefers-color-scheme', value: isDark ? 'dark' : 'light' }],
     });
   }
 
   async go(url: string): Promise<void> {
-    await this.#send('Page.navigate', { url });
+    await this.send('Page.navigate', { url });
   }
 
   /** Evaluates an expression in the page. */
   async eval<Value>(expression: string): Promise<Value> {
-    const { result, exceptionDetails } = (await this.#send('Runtime.evaluate', {
+    const { result, exceptionDetails } = (await this.send('Runtime.evaluate', {
       expression,
       awaitPromise: true,
       returnByValue: true,
@@ -124,9 +131,13 @@ export class Browser {
     return result.value;
   }
 
+  count(selector: string): Promise<number> {
+    return this.eval(`document.querySelectorAll(${JSON.stringify(selector)}).length`);
+  }
+
   /** Waits until the selected elements show this text, and returns all of their text. */
   sees(text: string, selector = 'body'): Promise<string> {
-    return until(`'${text}' in ${selector}`, async () => {
+    return patiently(`'${text}' in ${selector}`, async () => {
       const found = await this.eval<string>(
         `[...document.querySelectorAll(${JSON.stringify(selector)})].map((node) => node.innerText).join('\\n')`,
       );
@@ -137,7 +148,7 @@ export class Browser {
 
   /** Waits for a selected element that has this text, and clicks it. */
   async click(selector: string, text = ''): Promise<void> {
-    await until(`${selector} '${text}' to click`, () =>
+    await patiently(`${selector} '${text}' to click`, () =>
       this.eval<boolean>(`(() => {
       const node = [...document.querySelectorAll(${JSON.stringify(selector)})].find((one) => one.innerText.includes(${JSON.stringify(text)}) && !one.disabled);
       node?.click();
@@ -147,7 +158,7 @@ export class Browser {
   }
 
   async type(selector: string, text: string): Promise<void> {
-    await until(`${selector} to type into`, () =>
+    await patiently(`${selector} to type into`, () =>
       this.eval<boolean>(`(() => {
       const node = document.querySelector(${JSON.stringify(selector)});
       if (node === null) return false;
@@ -160,14 +171,14 @@ export class Browser {
   }
 
   /** Presses a key as a user does, so that the browser itself moves the focus or activates an element. */
-  async press(key: 'Tab' | 'Enter'): Promise<void> {
-    const event = key === 'Tab' ? { key, windowsVirtualKeyCode: 9 } : { key, windowsVirtualKeyCode: 13, text: '\r' };
-    for (const type of ['keyDown', 'keyUp']) await this.#send('Input.dispatchKeyEvent', { type, ...event });
+  async press(key: keyof typeof KEY_CODES): Promise<void> {
+    const event = { key, windowsVirtualKeyCode: KEY_CODES[key], ...(key === 'Enter' ? { text: '\r' } : {}) };
+    for (const type of ['keyDown', 'keyUp']) await this.send('Input.dispatchKeyEvent', { type, ...event });
   }
 
   /** Saves a screenshot. */
   async picture(file: string): Promise<void> {
-    const { data } = (await this.#send('Page.captureScreenshot', { format: 'png', captureBeyondViewport: false })) as {
+    const { data } = (await this.send('Page.captureScreenshot', { format: 'png', captureBeyondViewport: false })) as {
       data: string;
     };
     fs.writeFileSync(file, Buffer.from(data, 'base64'));
@@ -177,7 +188,7 @@ export class Browser {
     const ended = new Promise((resolve) => this.#process.once('exit', resolve));
     // Close the browser instead of killing it, which would leave child processes writing to the profile.
     this.#session = undefined;
-    void this.#send('Browser.close');
+    void this.send('Browser.close');
     await ended;
     fs.rmSync(this.#profile, { recursive: true, force: true, maxRetries: 50, retryDelay: 100 });
   }

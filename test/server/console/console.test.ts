@@ -8,8 +8,14 @@ import type { HistoryFile } from '../../../src/server/console/history.ts';
 import type { ReplayAnswer, StartReplay } from '../../../src/server/console/key-history.ts';
 import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
+import {
+  ANSWERS_KEPT_MAX,
+  KEPT_ANSWER_BYTES_MAX,
+  REQUEST_ID_CHARS_MAX,
+} from '../../../src/server/console/recent-answers.ts';
 import { SAMPLE_FIELDS, type Sample } from '../../../src/server/console/samples.ts';
 import { SLOW_COMMANDS_MAX } from '../../../src/server/console/slow-commands.ts';
+import { inTurns, type SnapshotList } from '../../../src/server/console/snapshot-list.ts';
 import { pair } from '../../features/standby/regions.ts';
 import { ManualNode } from '../manual-node.ts';
 
@@ -626,4 +632,76 @@ test('a standby tells every user that it is one, and runs no write even if the p
     expect(await run(cookie, [command.split(' ')], { write: true }), command).toContain(refusal);
   expect((await ask('bring-back', { db: 0, key: 'k', index: 1 }, cookie)).json['error']).toContain(refusal);
   expect(await run(cookie, [['GET', 'k']], { write: true })).toEqual(['1']);
+});
+
+test('a request with an id runs once for its login, also if the repetition arrives while it runs', async () => {
+  const cookie = await logIn();
+  const increment = (id: string, login = cookie): Promise<unknown> =>
+    run({ ...login, 'idempotency-key': id }, [['INCR', 'n']], { write: true });
+  expect(await Promise.all([increment('a'), increment('a')])).toEqual([[1], [1]]);
+  expect([await increment('b'), await increment('a'), await increment('a', await logIn())]).toEqual([[2], [1], [3]]);
+  expect(await increment('x'.repeat(REQUEST_ID_CHARS_MAX + 1))).toContain("A request's id may have");
+  for (let i = 0; i < ANSWERS_KEPT_MAX; i++) await run({ ...cookie, 'idempotency-key': `ping ${i}` }, [['PING']]);
+  expect(await increment('a')).toMatch(/^UNCERTAIN the request arrived twice and ran once/);
+  expect(await run(cookie, [['GET', 'n']])).toEqual(['3']);
+});
+
+test('a long answer is not kept, and its request still runs once', async () => {
+  const cookie = await logIn();
+  const long = 'x'.repeat(KEPT_ANSWER_BYTES_MAX);
+  await run(cookie, [['RPUSH', 'list', long, long]], { write: true });
+  const pop = (): Promise<unknown> => run({ ...cookie, 'idempotency-key': 'a' }, [['LPOP', 'list']], { write: true });
+  expect(await pop()).toEqual([long]);
+  expect(await pop()).toMatch(/^UNCERTAIN /);
+  expect(await run(cookie, [['LLEN', 'list']])).toEqual([1]);
+});
+
+test('a page does not act under a login that has replaced its own', async () => {
+  const [first, second] = [await logIn(), await logIn()];
+  const named = { 'holdfast-login': String((await ask('who', undefined, first)).json['login']) };
+  expect(await run({ ...first, ...named }, [['PING']])).toEqual(['PONG']);
+  expect((await ask('run', { commands: [['PING']] }, { ...second, ...named })).status).toBe(401);
+  expect((await ask('who', undefined, { ...second, ...named })).json).toEqual({ needsPassword: false });
+});
+
+test.each([
+  ['+@all ~*', [], true],
+  ['+@read ~*', ['set', 'config|set'], false],
+  ['+@all %R~*', ['set'], true],
+  ['+get ~* (+set ~own:*)', ['config|set'], true],
+])('the page learns which commands a user with %s cannot run', async (rules, denied, mayWriteAny) => {
+  admin(`ACL SETUSER ada on >secret ${rules}`);
+  const { json } = await ask('who', undefined, await logIn('ada', 'secret'));
+  expect(['get', 'set', 'config|set'].filter((name) => (json['denied'] as string[]).includes(name))).toEqual(denied);
+  expect(json['mayWriteAny']).toBe(mayWriteAny);
+});
+
+test('the command line learns whether a database exists, and a read runs unless it may block', async () => {
+  const cookie = await logIn();
+  const select = async (db: unknown): Promise<unknown> => (await ask('select', { db }, cookie)).json;
+  expect(await select(3)).toEqual({ replies: ['OK'] });
+  expect(await select(99)).toEqual({ replies: [{ error: 'ERR DB index is out of range' }] });
+  expect(await select(-1)).toEqual({ error: 'A database must be a whole number.' });
+  expect(await run(cookie, [['XREAD', 'STREAMS', 'block', 0]])).toEqual([null]);
+  expect(await run(cookie, [['XREAD', 'BLOCK', 0, 'STREAMS', 's', 0]])).toContain('needs a connection of its own');
+});
+
+test('the list of snapshots needs the right to HOLDFAST SNAPSHOTS', async () => {
+  admin('ACL SETUSER ada on >secret ~* +@read');
+  expect((await ask('snapshots', undefined, await logIn('ada', 'secret'))).status).toBe(403);
+  expect((await ask('snapshots', undefined, await logIn())).json).toEqual({ snapshots: [] });
+});
+
+test('listings of snapshots run one at a time, and each caller gets one that began after its call', async () => {
+  const begun: PromiseWithResolvers<SnapshotList>[] = [];
+  const list = inTurns(() => begun[begun.push(Promise.withResolvers()) - 1]!.promise);
+  const first = list();
+  await until(() => begun.length === 1);
+  const later = [list(), list()];
+  await until(() => begun.length === 2);
+  expect(begun).toHaveLength(1);
+  begun[0]!.resolve({ fault: 'first' });
+  await until(() => begun.length === 2);
+  begun[1]!.resolve({ snapshots: [] });
+  expect(await Promise.all([first, ...later])).toEqual([{ fault: 'first' }, { snapshots: [] }, { snapshots: [] }]);
 });

@@ -95,6 +95,12 @@ test('a node that cannot serve says why, unless another alert names the cause', 
   expect(brief(derived({ raft_leader_id: '' }, 'no read index'))).toEqual(['no-leader n1']);
 });
 
+test('a node without a leader asks for a majority only if one is missing', () => {
+  const adviceOf = (reason: string): string => derived({ raft_leader_id: '', waiting_reason: reason })[0]!.advice;
+  expect(adviceOf('no majority: 1 of 3 voters can vote')).toBe('No majority: 1 of 3 voters can vote');
+  expect(adviceOf('')).toMatch(/^An election takes a few seconds/);
+});
+
 test('a node that waits for its object store says so, and blames neither the majority nor the CPU', () => {
   ManualNode.startsBehind = 5000;
   onTestFinished(() => void (ManualNode.startsBehind = 0));
