@@ -129,8 +129,8 @@ export class ListBlocks implements ValueKind {
       if (block === last) break;
     }
     this.#tie(words, root, this.before(first), this.behind(last));
-    memory.keep(first);
-    memory.keep(last);
+    memory.keep(first, 0, HEAD_BYTES);
+    memory.keep(last, 0, HEAD_BYTES);
     memory.words[first >>> SEGMENT_SHIFT]![((first & UNIT_MASK) << 1) + BEFORE] = 0;
     memory.words[last >>> SEGMENT_SHIFT]![((last & UNIT_MASK) << 1) + BEHIND] = 0;
     return bytes;
@@ -145,8 +145,8 @@ export class ListBlocks implements ValueKind {
 
   #tie(words: Uint32Array, root: number, a: Handle, b: Handle): void {
     const memory = this.#memory;
-    memory.keep(a);
-    memory.keep(b);
+    memory.keep(a, 0, HEAD_BYTES);
+    memory.keep(b, 0, HEAD_BYTES);
     if (a === 0) words[root + FIRST] = b;
     else memory.words[a >>> SEGMENT_SHIFT]![((a & UNIT_MASK) << 1) + BEHIND] = b;
     if (b === 0) words[root + LAST] = a;

@@ -139,14 +139,17 @@ function handleStore(context: CommandContext, operation: Operation): void {
   if (sources === undefined) return;
   const { draft } = sets;
   draft.begin(db, args.bytes, args.start(1), args.end(1));
-  gather(context, operation, sources);
-  const count = sets.count(draft.handle);
-  const old = context.lookupWrite(1);
-  if (old !== 0) db.remove(old);
-  if (old !== 0 || count > 0) context.dirty++;
-  if (count > 0) sets.keep(draft, db, args.bytes, args.start(1), args.end(1), context.settings);
-  else draft.drop();
-  reply.integer(count);
+  try {
+    gather(context, operation, sources);
+    const count = sets.count(draft.handle);
+    const old = context.lookupWrite(1);
+    if (old !== 0) db.remove(old);
+    if (old !== 0 || count > 0) context.dirty++;
+    if (count > 0) sets.keep(draft, db, args.bytes, args.start(1), args.end(1), context.settings);
+    reply.integer(count);
+  } finally {
+    draft.drop();
+  }
 }
 
 const storing =

@@ -27,8 +27,6 @@ export class SetDraft {
 
   /** Starts an empty set, with its future key. */
   begin(db: Database, key: Uint8Array, start: number, end: number): void {
-    // An error in a command leaves a draft behind.
-    if (this.handle !== 0) this.drop();
     const { records, memory } = this.#internals;
     this.#db = db;
     this.handle = db.draft(key, start, end, ValueType.set, Encoding.hashtable);
@@ -69,8 +67,9 @@ export class SetDraft {
     this.handle = 0;
   }
 
+  /** Frees the draft, unless it was kept. Must follow `begin` in any case: no draft may outlast an undo. */
   drop(): void {
-    this.#db!.release(this.handle);
+    if (this.handle !== 0) this.#db!.release(this.handle);
     this.handle = 0;
   }
 }

@@ -374,7 +374,6 @@ export class Sets implements TypeValues {
       h = this.add(db, h, bytes, start, end, settings);
     }
     this.end(db, h);
-    draft.drop();
   }
 
   /** Converts to the table form, within a change. */

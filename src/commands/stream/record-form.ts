@@ -16,7 +16,7 @@ export class RecordForm {
 
   // Place of any record: the view that holds it, and the index of its first word.
 
-  /** Keeps the record for pins, since every write to it needs this view. So call it after the change has begun. */
+  /** Keeps the record for pins and undo, since every write to it needs this view. So call it after the change has begun. */
   words(handle: Handle): Uint32Array {
     this.memory.keep(handle);
     return this.memory.words[handle >>> SEGMENT_SHIFT]!;

@@ -208,7 +208,6 @@ function store(context: CommandContext, draft: ZsetDraft, result: Handle): void 
       editor.set(view.score, view.memberBytes, view.memberStart, view.memberEnd);
     }
     editor.close();
-    draft.drop();
   }
   context.reply.integer(size);
 }
@@ -237,9 +236,12 @@ function handle(context: CommandContext, form: Form): void {
   if (form.result === 'store') {
     draft.begin(db, args.bytes, args.start(1), args.end(1));
     const membersMax = context.old.storedUnionIsLimited ? OLD_UNION_MEMBERS_MAX : Infinity;
-    if (fill(context, form, sources, query, membersMax)) return store(context, draft, draft.finish());
-    draft.drop();
-    return reply.error(unionTooLarge);
+    try {
+      if (fill(context, form, sources, query, membersMax)) return store(context, draft, draft.finish());
+      return reply.error(unionTooLarge);
+    } finally {
+      draft.drop();
+    }
   }
   draft.begin(db, args.bytes, 0, 0, context.hasFree);
   try {

@@ -39,8 +39,6 @@ export class ZsetDraft {
 
   /** Starts an empty set, with its future key. With `hasFree`, `add` and `put` may throw ReadTooLarge. */
   begin(db: Database, key: Uint8Array, keyStart: number, keyEnd: number, hasFree?: HasFree): void {
-    // An error in a command leaves a draft behind.
-    if (this.#handle !== 0) this.drop();
     const { records, memory } = this.#internals;
     this.#db = db;
     this.#handle = db.draft(key, keyStart, keyEnd, ValueType.zset, Encoding.skiplist);
@@ -98,8 +96,9 @@ export class ZsetDraft {
     this.#db!.adopt(this.#end());
   }
 
+  /** Frees the draft, unless it was kept. Must follow `begin` in any case: no draft may outlast an undo. */
   drop(): void {
-    this.#db!.release(this.#end());
+    if (this.#handle !== 0) this.#db!.release(this.#end());
   }
 
   #end(): Handle {

@@ -69,11 +69,24 @@ export class KeyWalk implements KeyChanges {
     const progress = this.#progress[db]!;
     const place = keyspace.position(h);
     if (place >= progress.left) return;
-    if (progress.moved.size > 0) progress.moved.delete(keyspace.keyText(h));
     const database = keyspace.database(db);
     const last = database.size - 1;
+    if (keyspace.journal.isOpen) this.#restoreOnUndo(progress, [h, database.at(last)]);
+    if (progress.moved.size > 0) progress.moved.delete(keyspace.keyText(h));
     if (last < progress.left) progress.left = last;
     else progress.moved.add(keyspace.keyText(database.at(last)));
+  }
+
+  /** An undo puts the keys back at their positions, so the progress must be the earlier one too. */
+  #restoreOnUndo(progress: Progress, keys: readonly Handle[]): void {
+    const { left, moved } = progress;
+    const names = keys.map((h) => this.#keyspace.keyText(h));
+    const known = names.filter((name) => moved.has(name));
+    this.#keyspace.journal.onUndo(() => {
+      progress.left = left;
+      for (const name of names) moved.delete(name);
+      for (const name of known) moved.add(name);
+    });
   }
 
   cleared(db: number): void {

@@ -73,6 +73,11 @@ export class ColdTables implements Builder {
     this.#memory.free(built);
   }
 
+  eachBlock(built: Handle, visit: (block: Handle) => void): void {
+    this.#table.eachBlock(this.#memory.words[built >>> SEGMENT_SHIFT]!, (built & UNIT_MASK) << 1, visit);
+    visit(built);
+  }
+
   /** Frees a table with its records. */
   clear(words: Uint32Array, at: number): void {
     while (this.#table.size(words, at) > 0) this.#memory.free(this.#table.takeLast(words, at));

@@ -4,10 +4,13 @@
 //
 // The hand moves only while the keyspace takes more than `tier-memory`, and each new byte pays for a part of its way.
 // So writes slow down as much as cooling needs, and little if nothing is left that can go cold.
-import { KiB } from '../../base/limits.ts';
+import { KiB, MiB } from '../../base/limits.ts';
+import { BIG_BYTES } from '../memory/allocator.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
+import { COLD_BYTES_MIN } from '../tier/tier.ts';
 import type { KeyTable } from './key-table.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
+import { Encoding, type Handle, ValueType } from './types.ts';
 import { COOL_FROM_START, COOLED_TO_END } from './value-kinds.ts';
 
 /**
@@ -27,6 +30,28 @@ const ALL_LOOKS = 256;
 const ALL_PASSING_BYTES = 4 * KiB;
 /** Most such rounds in one entry. A script of a million calls on one large value would be ended as a poison record. */
 const ALL_ROUNDS_MAX = 1000;
+/** Largest hash or set that goes cold. A read of one field loads them all. */
+const COLD_TABLE_BYTES_MAX = MiB;
+/**
+ * New memory from which a script or a transaction moves the hand. Only the keys that it has written can go cold before
+ * its end, so a smaller one leaves the choice among all keys to the next command.
+ */
+const JOURNALED_BYTES_MIN = 4 * MiB;
+
+/** True if a hot value is of a kind and a size that go cold. */
+export function mayGoCold({ cold, fields, records }: KeyspaceContext, h: Handle): boolean {
+  if (cold!.extents.isFull) return false;
+  const bytesMin = cold!.tier.coolsAll ? 1 : COLD_BYTES_MIN;
+  const kind = records.kind(h);
+  if (kind !== undefined) {
+    const bytes = records.rootBytes(h);
+    if (kind !== fields) return kind.coolParts !== undefined && bytes >= bytesMin;
+    return bytes >= bytesMin && bytes <= COLD_TABLE_BYTES_MAX && !records.hasRunOut(h, Infinity);
+  }
+  const [length, type] = [records.length(h), records.type(h)];
+  const staysHot = type === ValueType.list || type === ValueType.zset || records.encoding(h) === Encoding.int;
+  return length >= bytesMin && length <= BIG_BYTES && !staysHot;
+}
 
 export class Cooling {
   readonly #internals: KeyspaceContext;
@@ -63,6 +88,7 @@ export class Cooling {
     const { coolsAll, lowerings, memoryBytes } = cold.tier;
     if (coolsAll) return this.#coolAll(loading);
     if (cold.mustShed) cold.shed(internals.residentBytes <= PRESSED * memoryBytes);
+    if ((internals.memory.journal?.bornBytes ?? Infinity) < JOURNALED_BYTES_MIN) return;
     // No command pays for the excess over a lowered target, which may be gigabytes. Idle time does.
     if (lowerings !== this.#lowerings) this.#paidBytes = internals.residentBytes;
     this.#lowerings = lowerings;
@@ -89,6 +115,18 @@ export class Cooling {
     this.#move(looks, 2, undefined);
   }
 
+  /** Returns the first position in [from, to) whose key has something that could go cold, or `to`. */
+  #passCold(database: KeyTable, from: number, to: number): number {
+    const internals = this.#internals;
+    const { records } = internals;
+    for (let position = from; position < to; position++) {
+      const h = database.at(position);
+      if (records.isCold(h) ? !records.isIdle(h) || this.#cold.hasCopy(records.stub(h)) : mayGoCold(internals, h))
+        return position;
+    }
+    return to;
+  }
+
   /** Returns the number of laps that the hand has begun, at most `lapsMax`. */
   #move(looks: number, lapsMax: number, loading: KeyTable | undefined): number {
     const internals = this.#internals;
@@ -107,7 +145,8 @@ export class Cooling {
         continue;
       }
       const from = this.#position;
-      if (this.#cursor === COOL_FROM_START) this.#position = database.passCold(from, Math.min(size, from + left));
+      if (this.#cursor === COOL_FROM_START)
+        this.#position = this.#passCold(database, from, Math.min(size, from + left));
       left -= this.#position - from;
       if (this.#position === size || left === 0) continue;
       const before = this.#cursor;

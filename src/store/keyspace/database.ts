@@ -154,6 +154,7 @@ export class Database extends KeyTable {
   replaceInteger(h: Handle, value: number | bigint): Handle {
     const { records } = this.internals;
     this.#int.set(value);
+    this.charge(h, INLINE_VALUE_BYTES_MAX);
     this.subtractUnread(h, digestChunks(records.length(h)));
     let next = h;
     if (records.encoding(h) !== Encoding.int) {
@@ -236,6 +237,7 @@ export class Database extends KeyTable {
     const { changes } = this.internals;
     if (changes !== undefined && old !== 0 && records.type(old) !== ValueType.string)
       changes.retyped?.(this.number, old);
+    if (memory.journal !== undefined) this.#willPut(old);
     if (old !== 0 && !isVolatile && this.#overwrite(old, kEnd - kStart, encoding, length, value, vStart, vEnd))
       return old;
     let h = old;
@@ -271,6 +273,14 @@ export class Database extends KeyTable {
     }
     this.#fill(h, encoding, value, vStart, vEnd, expiryMs);
     return h;
+  }
+
+  /** Reports to the journal a string that takes the place of the record `old`, or of none. */
+  #willPut(old: Handle): void {
+    this.willChange();
+    if (old === 0) return;
+    this.charge(old, INLINE_VALUE_BYTES_MAX);
+    this.internals.memory.keepForUndo(old);
   }
 
   /** Returns true if the key had expired, and is gone. A key that keeps its deadline is left to expire by that. */
@@ -357,13 +367,13 @@ export class Database extends KeyTable {
 
   /**
    * Returns a block for an external value of `length` that replaces the value of `h`; keeps the old block if the size
-   * is right, unless a pin needs it.
+   * is right, unless a pin or an undo needs it.
    */
   #exchangeExternal(h: Handle, length: number): number {
     const { memory, records } = this.internals;
     const isBig = length > BIG_BYTES;
     const hasBlock = records.isExternal(h) && !records.isCold(h) && records.length(h) <= BIG_BYTES;
-    if (hasBlock && !isBig && memory.keeper === undefined) {
+    if (hasBlock && !isBig && (memory.keeper ?? memory.journal) === undefined) {
       const block = records.external(h);
       if (memory.usableBytes(block) === memory.roundUp(length)) return block;
     }

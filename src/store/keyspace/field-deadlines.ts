@@ -123,7 +123,7 @@ export class FieldDeadlines {
 
   #put(words: Uint32Array, at: number, record: Handle, place: number): void {
     this.#heap.set(words, at, place, record);
-    setPlace(this.#memory.words[record >>> SEGMENT_SHIFT]!, (record & UNIT_MASK) << 1, place);
+    setPlace(this.#memory.wordsToChange(record), (record & UNIT_MASK) << 1, place);
   }
 
   #place(record: Handle): number {

@@ -104,12 +104,12 @@ export class FieldTable implements ValueKind {
   /** Moves a table without deadlines, of `bytes`, to the tier. Returns its stub; 0 if the disk has no room. */
   cool(words: Uint32Array, root: number, bytes: number): Stub {
     const packed = this.#coldTables.pack(words, root + TABLE, bytes);
-    const { blockBytes } = this.#memory;
+    const { usedBytes } = this.#memory;
     const stub = this.#cold!.put(packed, 0, packed.length, bytes);
     if (stub === 0) return 0;
     this.#coldTables.clear(words, root + TABLE);
     this.#deadlines.clear(words, root + DEADLINES);
-    assertLocal(blockBytes - this.#memory.blockBytes === bytes, 'a root knows the size of its blocks');
+    assertLocal(usedBytes === this.#memory.usedBytes, 'a root knows the size of its blocks');
     words[root + ROOT_STUB] = stub;
     words[root + COLD_TAG] = COLD;
     return stub;

@@ -74,6 +74,10 @@ export class HiddenDatabases {
    * emptied.
    */
   install(): void {
+    this.#internals.journal.runFinal(() => this.#install());
+  }
+
+  #install(): void {
     this.#exchange();
     this.dropStaged();
     this.installs++;

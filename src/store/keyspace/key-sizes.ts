@@ -59,6 +59,11 @@ export class KeySizes {
     this.datedHashes = 0;
   }
 
+  copyFrom(other: KeySizes): void {
+    this.#bins.set(other.#bins);
+    this.datedHashes = other.datedHashes;
+  }
+
   /** Returns the bins that have keys, the smallest first. */
   binsOf(type: ValueType): SizeBin[] {
     const bins: SizeBin[] = [];

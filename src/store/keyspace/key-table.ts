@@ -5,34 +5,33 @@
 // What must hold:
 // - Orders, digest and unsettled versions depend only on the sequence of changes and beginRecord calls.
 // - A key with a deadline is in the volatile order, at the position that its record says.
-// - A key leaves the digest before it changes, in `#leaveDigest` or `Database.#overwrite`. Snapshots and pins rely on
-//   that.
+// - A key leaves the digest before it changes, in `#leaveDigest` or `Database.#overwrite`. Snapshots, pins and the
+//   journal rely on that. A key that is new calls `willChange` itself.
 // - A change makes a cold value hot when it takes the key out of the digest, unless it replaces the value or leaves it
 //   alone. Going cold is no change: it keeps version, digest and accounting.
 // - A change allocates all that it needs before it modifies anything, except that it may first free the old value.
 import { assert } from '../../base/assert.ts';
-import { MiB } from '../../base/limits.ts';
 import { BIG_BYTES } from '../memory/allocator.ts';
 import { copyWords } from '../memory/bytes.ts';
 import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
-import { COLD_BYTES_MIN } from '../tier/tier.ts';
+import { mayGoCold } from './cooling.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
-import { KeySizes } from './key-sizes.ts';
+import type { TableState } from './journal.ts';
+import type { KeySizes } from './key-sizes.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
-import { LARGE_VALUE_BYTES, LargeValues, packedLoadBytes } from './large-values.ts';
-import { LongDigests } from './long-digests.ts';
+import type { LargeValues } from './large-values.ts';
+import type { LongDigests } from './long-digests.ts';
 import { INLINE_VALUE_BYTES_MAX, KEY_BYTES_MAX, NO_EXPIRY, recordBytes } from './record.ts';
-import { assertEncoding, Encoding, type Handle, ValueType } from './types.ts';
+import { TableTotals } from './table-totals.ts';
+import { assertEncoding, type Encoding, type Handle, type ValueType } from './types.ts';
 import { COOLED_TO_END, PACKED_BYTES_MAX } from './value-kinds.ts';
 
 /** Ratio of a packed value's room to its need above which the value is moved. */
 const SPARE_SHARE_MAX = 1.25;
-/** Largest hash or set that goes cold. A read of one field loads them all. */
-const COLD_TABLE_BYTES_MAX = MiB;
 
 export class KeyTable {
   #number: number;
@@ -41,25 +40,25 @@ export class KeyTable {
   protected keys = new Uint32Array(DICTIONARY_WORDS);
   /** Words of a HandleArray: the keys with a deadline. */
   protected readonly volatile = new Uint32Array(HANDLE_ARRAY_WORDS);
-  /** Sum of the keys' digests, without what is in `longDigests`. */
-  #digestLow = 0;
-  #digestHigh = 0;
+  readonly #totals: TableTotals;
   readonly longDigests: LongDigests;
-  /** Counts them by the memory that loading one takes. */
-  readonly largeValues = new LargeValues();
+  readonly largeValues: LargeValues;
   readonly sizes: KeySizes;
+  /** The table as the journal sees it. */
+  #state: TableState;
   /** Number of keys that are only in the digest. */
   forgottenKeys = 0;
-  /** Sum of `memoryUsage` over all keys. An array, since changing a double in a field allocates. */
-  readonly #keyBytes = new Float64Array(1);
   /** Set while a snapshot needs the keys as they were. */
   protected frozen: FrozenTable | undefined;
 
   constructor(number: number, internals: KeyspaceContext) {
     this.#number = number;
     this.internals = internals;
-    this.longDigests = new LongDigests(internals.records);
-    this.sizes = new KeySizes(internals.records);
+    const totals = (this.#totals = new TableTotals(internals));
+    this.longDigests = totals.longDigests;
+    this.largeValues = totals.largeValues;
+    this.sizes = totals.sizes;
+    this.#state = { keys: this.keys, volatile: this.volatile, totals };
   }
 
   /** Number of this database; SWAPDB changes it. */
@@ -78,19 +77,17 @@ export class KeyTable {
 
   /** Sets the lanes to the sum of all keys' digests. */
   digestTo(lanes: Lanes): void {
-    lanes.seed(this.#digestLow, this.#digestHigh);
-    this.longDigests.addTo(lanes);
+    this.#totals.digestTo(lanes);
   }
 
   /** Adds to the digest; for loaded strings, the sum that StringDigest gives. */
   addDigest(low: number, high: number): void {
-    this.#digestLow = (this.#digestLow + low) | 0;
-    this.#digestHigh = (this.#digestHigh + high) | 0;
+    this.#totals.addDigest(low, high);
   }
 
   /** Bytes of all keys' blocks, without the tables. */
   get keyBytes(): number {
-    return this.#keyBytes[0]!;
+    return this.#totals.keyBytes;
   }
 
   /** For those that exchange databases only. */
@@ -134,6 +131,7 @@ export class KeyTable {
     const wasVolatile = records.isVolatile(h);
     const isVolatile = expiryMs !== NO_EXPIRY;
     if (!wasVolatile && !isVolatile) return h;
+    this.charge(h, INLINE_VALUE_BYTES_MAX);
     this.subtractUnread(h, 0);
     let next = h;
     if (wasVolatile && isVolatile) records.setDeadline(h, expiryMs);
@@ -211,6 +209,7 @@ export class KeyTable {
     const { dictionary, hasher, memory, versions, usedBefore } = this.internals;
     const hash = hasher.hash(key, kStart, kEnd);
     const h = this.#newRecord(hash, key, kStart, kEnd, type, encoding, length, room);
+    this.willChange();
     dictionary.insert(this.keys, 0, h);
     this.internals.changes?.added(this.#number, h);
     versions.stampAbsent(hash, this.#number);
@@ -266,8 +265,9 @@ export class KeyTable {
   /** Begins a change of the value: takes the key out of the digest. See value-kinds.ts. */
   beginChange(h: Handle): void {
     const { memory, records, usedBefore } = this.internals;
+    this.charge(h, Infinity);
     this.subtract(h);
-    if (memory.keeper !== undefined && records.isExternal(h)) memory.keep(records.external(h));
+    if ((memory.keeper ?? memory.journal) !== undefined && records.isExternal(h)) memory.keep(records.external(h));
     usedBefore[0] = memory.usedBytes;
   }
 
@@ -279,6 +279,7 @@ export class KeyTable {
     const { memory, records, usedBefore } = this.internals;
     if (!records.isCold(h)) return this.beginChange(h);
     const length = records.length(h);
+    this.charge(h, Infinity);
     this.subtractUnread(h, digestChunks(length));
     records.freeValue(h);
     records.setCold(h, false);
@@ -433,16 +434,15 @@ export class KeyTable {
 
   /** Removes all keys. Their memory is freed at once if no database has keys left, otherwise bit by bit. */
   clear(): void {
-    const { keys } = this;
+    this.internals.journal.runFinal(() => this.#clear());
+  }
+
+  #clear(): void {
+    const { keys, keyBytes: bytes } = this;
     this.keys = new Uint32Array(DICTIONARY_WORDS);
+    this.#state = { ...this.#state, keys: this.keys };
     this.internals.handles.clear(this.volatile, 0);
-    this.#digestLow = 0;
-    this.#digestHigh = 0;
-    this.longDigests.clear();
-    this.largeValues.clear();
-    this.sizes.clear();
-    const bytes = this.#keyBytes[0]!;
-    this.#keyBytes[0] = 0;
+    this.#totals.clear();
     if (this.frozen === undefined) this.internals.discard(keys, bytes);
     else this.frozen.hold(bytes);
     this.internals.changes?.cleared(this.#number);
@@ -508,32 +508,6 @@ export class KeyTable {
 
   // Tier (cooling.ts).
 
-  /** Returns the first position in [from, to) whose key has something that could go cold, or `to`. */
-  passCold(from: number, to: number): number {
-    const { cold, dictionary, records } = this.internals;
-    for (let position = from; position < to; position++) {
-      const h = dictionary.at(this.keys, 0, position);
-      if (records.isCold(h) ? !records.isIdle(h) || cold!.hasCopy(records.stub(h)) : this.#mayGoCold(h, cold!))
-        return position;
-    }
-    return to;
-  }
-
-  #mayGoCold(h: Handle, { extents, tier }: ColdValues): boolean {
-    const { fields, records } = this.internals;
-    if (extents.isFull) return false;
-    const bytesMin = tier.coolsAll ? 1 : COLD_BYTES_MIN;
-    const kind = records.kind(h);
-    if (kind !== undefined) {
-      const bytes = records.rootBytes(h);
-      if (kind !== fields) return kind.coolParts !== undefined && bytes >= bytesMin;
-      return bytes >= bytesMin && bytes <= COLD_TABLE_BYTES_MAX && !records.hasRunOut(h, Infinity);
-    }
-    const [length, type] = [records.length(h), records.type(h)];
-    const staysHot = type === ValueType.list || type === ValueType.zset || records.encoding(h) === Encoding.int;
-    return length >= bytesMin && length <= BIG_BYTES && !staysHot;
-  }
-
   /**
    * Marks a key as idle, or moves its value to the tier if it is idle already. The handle may change. A stream takes
    * several calls, with a cursor as in `ValueKind.coolParts`.
@@ -544,7 +518,9 @@ export class KeyTable {
     // With `coolsAll` a copy stays until a client has used it, or no test would see what was fetched.
     const isIdle = cold.tier.coolsAll ? !records.isCold(h) || cold.isUsed(records.stub(h)) : records.isIdle(h);
     const kind = records.kind(h);
-    if (kind?.coolParts !== undefined) {
+    // A journal would have to hold the blocks of any other key, and a snapshot may still pin that key as it was.
+    const mayMove = memory.journal?.covers(h) ?? true;
+    if (kind?.coolParts !== undefined && mayMove) {
       if (pins.count > 0) pins.beginChange(h);
       const next = kind.coolParts(records.rootWords(h), records.rootAt(h), cursor, isIdle);
       memory.keeper = undefined;
@@ -553,7 +529,7 @@ export class KeyTable {
     }
     if (!isIdle) records.setIdle(h, true);
     if (records.isCold(h)) cold.cool(records.stub(h), isIdle);
-    else if (isIdle && this.#mayGoCold(h, cold) && !pins.has(h)) this.#moveToTier(h, cold);
+    else if (isIdle && mayMove && mayGoCold(this.internals, h) && !pins.has(h)) this.#moveToTier(h, cold);
     return COOLED_TO_END;
   }
 
@@ -656,7 +632,9 @@ export class KeyTable {
 
   /** Adds a complete record as the last key of the order. */
   #bringIn(h: Handle): void {
-    const { dictionary, records, versions } = this.internals;
+    const { dictionary, memory, records, versions } = this.internals;
+    this.willChange();
+    memory.keepForUndo(h);
     dictionary.insert(this.keys, 0, h);
     this.internals.changes?.added(this.#number, h);
     if (records.isVolatile(h)) this.addVolatile(h);
@@ -706,8 +684,9 @@ export class KeyTable {
 
   /** Begins a change that replaces the whole value, with all its `chunks`, or none of it. A cold value stays cold. */
   protected subtractUnread(h: Handle, chunks: number): void {
-    const { pins } = this.internals;
+    const { memory, pins } = this.internals;
     this.#leaveDigest(h, 0, chunks);
+    memory.keepForUndo(h);
     if (pins.count > 0) pins.beginChange(h);
   }
 
@@ -723,45 +702,43 @@ export class KeyTable {
   /** Begins a change that overwrites only chunks [from, to) of a string. */
   protected subtractPart(h: Handle, from: number, to: number): void {
     const { memory, pins, records } = this.internals;
+    this.charge(h, (to - from) * DIGEST_CHUNK_BYTES);
     if (records.isCold(h)) {
       // A stub has only the sum of all chunks.
       this.subtract(h);
       this.add(h);
     }
     this.#leaveDigest(h, from, to);
-    if (pins.count === 0) return;
-    pins.beginChange(h);
+    memory.keepForUndo(h);
+    if (pins.count > 0) pins.beginChange(h);
     if (from < to && records.isExternal(h))
       memory.keep(records.external(h), from * DIGEST_CHUNK_BYTES, to * DIGEST_CHUNK_BYTES);
   }
 
+  /** Lets the journal save the table, if one is open. */
+  protected willChange(): void {
+    if (this.internals.memory.journal !== undefined) this.internals.journal.willChange(this.#state);
+  }
+
+  /** See `Journal.charge`. Must be called alike on all nodes, whether the value is hot or cold. */
+  protected charge(h: Handle, bytes: number): void {
+    if (this.internals.memory.journal !== undefined) this.internals.journal.charge(this.#number, h, bytes);
+  }
+
   #leaveDigest(h: Handle, from: number, to: number): void {
+    this.willChange();
     this.frozen?.beforeChange(h);
     const { records } = this.internals;
     records.digests.part(h, from, this.longDigests.take(h, from, to) ? from : to);
     const { sum } = records.digests;
     this.addDigest(-sum.low, -sum.high);
-    this.#countBytes(h, -1);
+    this.#totals.count(h, -1);
   }
 
   /** Adds the key's memory and size to the accounting, once a change has left the key complete. */
   protected addBytes(h: Handle): void {
     this.internals.memory.keeper = undefined;
-    this.#countBytes(h, 1);
-  }
-
-  #countBytes(h: Handle, sign: 1 | -1): void {
-    const { records } = this.internals;
-    const bytes = records.memoryUsage(h);
-    this.#keyBytes[0]! += sign * bytes;
-    this.sizes.count(h, sign);
-    if (bytes < LARGE_VALUE_BYTES) return;
-    const kind = records.kind(h);
-    const loadBytes =
-      kind === undefined
-        ? packedLoadBytes(bytes, this.internals.rdbBytesPerByte[records.type(h)])
-        : Math.min(bytes, kind.checkBytes?.(records.rootWords(h), records.rootAt(h)) ?? bytes);
-    this.largeValues.count(loadBytes, sign);
+    this.#totals.count(h, 1);
   }
 
   /** Adds the result of the last digest. */

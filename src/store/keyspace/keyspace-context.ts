@@ -11,6 +11,7 @@ import type { Handle } from '../memory/segments.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
 import type { AccessClock } from './access.ts';
 import { FieldTable } from './field-table.ts';
+import { type ExpiryCounts, Journal } from './journal.ts';
 import { Pins, type PinsOwner } from './pins.ts';
 import { RecentKeys } from './recent-keys.ts';
 import { Records } from './record.ts';
@@ -86,6 +87,7 @@ export class KeyspaceContext implements PinsOwner {
   readonly cold: ColdValues | undefined;
   readonly records: Records;
   readonly pins: Pins;
+  readonly journal: Journal;
   readonly spareRoom = new SpareRoom();
   readonly hasher: KeyedHash;
   /** Large form of hashes, and of sets, whose fields have no values. */
@@ -129,6 +131,7 @@ export class KeyspaceContext implements PinsOwner {
     access: AccessClock,
     versions: Versions,
     databases: ReadonlyArray<{ readonly size: number }>,
+    counts: ExpiryCounts,
     cold?: ColdValues,
   ) {
     this.#databases = databases;
@@ -136,6 +139,7 @@ export class KeyspaceContext implements PinsOwner {
     this.cold = cold;
     this.records = new Records(memory, cold);
     this.pins = new Pins(this.records, this);
+    this.journal = new Journal(this, counts);
     this.hasher = new KeyedHash(hashKey);
     this.access = access;
     this.versions = versions;
@@ -167,6 +171,7 @@ export class KeyspaceContext implements PinsOwner {
   /** Frees the record and value of a removed key; a large value bit by bit. */
   discardRecord(h: Handle): void {
     const { records } = this;
+    if (this.memory.journal !== undefined) return this.journal.discard(h);
     if (this.pins.holdsRemoved(h)) return;
     if (records.kind(h) === undefined || records.isCold(h) || records.rootCount(h) <= FREED_AT_ONCE_MAX) {
       records.free(h);
@@ -188,6 +193,8 @@ export class KeyspaceContext implements PinsOwner {
     this.freedLater += this.dictionary.size(keys, 0);
     this.#discarded.push(keys);
     if (this.heldTables > 0 || this.pins.isHolding) return;
+    // A snapshot may end while a journal is open, whose undo would bring keys back.
+    if (this.memory.journal !== undefined) return;
     for (const database of this.#databases) if (database.size > 0) return;
     this.#discarded.length = 0;
     this.#large.fill(0);
@@ -201,12 +208,17 @@ export class KeyspaceContext implements PinsOwner {
   freeDiscarded(budget: number): void {
     if (!this.hasDiscarded) return;
     const { memory, pins } = this;
+    if (memory.journal !== undefined) return this.#freeUnjournaled(budget);
     const before = memory.usedBytes - pins.heldBytes;
     this.#freeSome(pins.freeReleased(budget));
     const freed = before - (memory.usedBytes - pins.heldBytes);
     this.#pending[1] = memory.blockBytes;
     // The size of a flushed database's tables is only an estimate.
     this.#pending[0] = this.hasDiscarded ? Math.max(0, this.#pending[0]! - freed) : 0;
+  }
+
+  #freeUnjournaled(budget: number): void {
+    this.memory.unjournaled(() => this.freeDiscarded(budget));
   }
 
   #freeSome(budget: number): void {

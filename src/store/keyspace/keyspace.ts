@@ -17,6 +17,7 @@ import { Cooling } from './cooling.ts';
 import { Database } from './database.ts';
 import { Lanes } from './digest.ts';
 import { HiddenDatabases } from './hidden.ts';
+import type { Journal } from './journal.ts';
 import { AllChanges, KeyspaceContext, type KeyChanges } from './keyspace-context.ts';
 import type { Pins } from './pins.ts';
 import { NO_EXPIRY } from './record.ts';
@@ -53,6 +54,7 @@ export class Keyspace {
   /** Number of visible databases. */
   readonly databases: number;
   readonly hidden: HiddenDatabases;
+  readonly journal: Journal;
   /** Counters for INFO, increased by callers. */
   expiredKeys = 0;
   expiredFields = 0;
@@ -100,7 +102,16 @@ export class Keyspace {
     const cold = tier && new ColdValues(tier, memory, new ColdTables(memory, new Dictionary(memory)));
     this.versions = new Versions(options.versionBits);
     this.#sweep = new VersionSweep(this.versions, this.#all);
-    this.#internals = new KeyspaceContext(memory, options.hashKey, access, this.versions, this.#all, cold ?? shared);
+    this.#internals = new KeyspaceContext(
+      memory,
+      options.hashKey,
+      access,
+      this.versions,
+      this.#all,
+      this,
+      cold ?? shared,
+    );
+    this.journal = this.#internals.journal;
     this.#cooling = cold && new Cooling(this.#internals, cold, this.#all);
     if (options.discard !== undefined) this.#internals.memory.discard = options.discard;
     this.types = options.types;
@@ -309,6 +320,10 @@ export class Keyspace {
   }
 
   swap(a: number, b: number): void {
+    this.journal.runFinal(() => this.#swap(a, b));
+  }
+
+  #swap(a: number, b: number): void {
     const first = this.database(a);
     const second = this.database(b);
     this.#all[a] = second;
@@ -539,9 +554,9 @@ export class Keyspace {
     this.#internals.memory.segments.prepare();
   }
 
-  /** False while a snapshot or a pin keeps handles from one slice to the next. */
+  /** False while a snapshot or a pin keeps handles from one slice to the next, or the journal does. */
   get mayDefragment(): boolean {
-    return this.#internals.frozenTables === 0 && !this.pins.isHolding;
+    return this.#internals.frozenTables === 0 && !this.pins.isHolding && !this.journal.isOpen;
   }
 
   /**

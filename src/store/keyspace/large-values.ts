@@ -17,15 +17,24 @@ export const packedLoadBytes = (bytes: number, rdbBytesPerByte = 1): number =>
 
 export class LargeValues {
   /** Numbers of values by their size in units, rounded up. */
-  readonly #counts = new Map<number, number>();
+  #counts = new Map<number, number>();
+  /** True if another object may have the same map, which is then copied before it changes. */
+  #isShared = false;
 
   count(bytes: number, change: 1 | -1): void {
     const units = Math.ceil(bytes / LARGE_UNIT_BYTES);
+    if (this.#isShared) this.#counts = new Map(this.#counts);
+    this.#isShared = false;
     this.#counts.set(units, (this.#counts.get(units) ?? 0) + change);
   }
 
   clear(): void {
-    this.#counts.clear();
+    this.#counts = new Map();
+  }
+
+  copyFrom(other: LargeValues): void {
+    this.#counts = other.#counts;
+    this.#isShared = other.#isShared = true;
   }
 
   /** Rounded up to the unit. */

@@ -25,7 +25,9 @@ export class LongDigests {
    * Digests by the number of the value's buffer. A loaded string is in the table's own sum until its whole value
    * changes.
    */
-  readonly #all = new Map<number, LongDigest>();
+  #all = new Map<number, LongDigest>();
+  /** True if another object may have the same map, which is then copied before a string changes. */
+  #isShared = false;
   /** Digest of the value that is being changed; the value may come back in another buffer. */
   #changing: LongDigest | undefined;
   #isOwed = false;
@@ -40,6 +42,7 @@ export class LongDigests {
    */
   take(h: Handle, from: number, to: number): boolean {
     if (!this.#isLong(h)) return false;
+    this.#unshare();
     const number = this.#records.external(h);
     const digest = this.#all.get(number);
     if (digest === undefined) return false;
@@ -57,6 +60,7 @@ export class LongDigests {
    */
   put(h: Handle, from: number, to: number): boolean {
     if (!this.#isLong(h)) return false;
+    this.#unshare();
     const records = this.#records;
     const length = records.length(h);
     const number = records.external(h);
@@ -78,7 +82,19 @@ export class LongDigests {
   }
 
   clear(): void {
-    this.#all.clear();
+    this.#all = new Map();
+  }
+
+  copyFrom(other: LongDigests): void {
+    this.#all = other.#all;
+    this.#isOwed = other.#isOwed;
+    this.#changing = undefined;
+    this.#isShared = other.#isShared = true;
+  }
+
+  #unshare(): void {
+    if (this.#isShared) this.#all = new Map(Array.from(this.#all, ([number, digest]) => [number, { ...digest }]));
+    this.#isShared = false;
   }
 
   get isOwed(): boolean {

@@ -48,15 +48,19 @@ class PinnedValue implements BlockKeeper {
   /** Present record of the key. */
   record: Handle;
   readonly #byRecord: Map<Handle, PinnedValue>;
+  readonly #memory: Memory;
 
-  constructor(record: Handle, byRecord: Map<Handle, PinnedValue>) {
+  constructor(record: Handle, byRecord: Map<Handle, PinnedValue>, memory: Memory) {
     this.record = record;
+    this.#memory = memory;
     this.#byRecord = byRecord.set(record, this);
   }
 
   /** Follows the key to another record; 0: the key no longer has this value. */
   moveTo(record: Handle): void {
-    this.#byRecord.delete(this.record);
+    const before = this.record;
+    this.#memory.journal?.onUndo(() => this.moveTo(this.readers.length > 0 ? before : 0));
+    this.#byRecord.delete(before);
     this.record = record;
     if (record !== 0) this.#byRecord.set(record, this);
   }
@@ -69,18 +73,28 @@ class PinnedValue implements BlockKeeper {
     for (const reader of this.readers) reader.keep(id, from, to);
   }
 
-  holdsStub(stub: Stub): void {
-    this.heldStubs.push(stub);
+  holdsStub(stub: Stub): boolean {
+    return this.readers.length > 0 && this.heldStubs.push(stub) > 0;
   }
 
-  holds(id: BlockId): boolean {
+  needs(id: BlockId): boolean {
+    return this.#freedBytes(id) > 0;
+  }
+
+  /** Notes that a block is freed. Returns how many of its bytes the readers lack. */
+  #freedBytes(id: BlockId): number {
     // Each pin has a copy of the record.
     if (id === this.record) {
       this.moveTo(0);
-      return false;
+      return 0;
     }
     let bytes = 0;
     for (const reader of this.readers) bytes += reader.missingBytes(id);
+    return bytes;
+  }
+
+  holds(id: BlockId): boolean {
+    const bytes = this.#freedBytes(id);
     if (bytes === 0) return false;
     if (bytes <= this.budget) {
       this.budget -= bytes;
@@ -141,7 +155,7 @@ export class Pins {
     const records = this.#records;
     records.cold!.hold(records.stub(h));
     this.#coldRecords++;
-    const held = records.relocate(h);
+    const held = this.#memory.unjournaled(() => records.relocate(h));
     this.heldBytes += this.#memory.usableBytes(held);
     return held;
   }
@@ -153,7 +167,7 @@ export class Pins {
     records.cold!.letGo(records.stub(held));
     this.#coldRecords--;
     this.heldBytes -= this.#memory.usableBytes(held);
-    this.#memory.free(held);
+    this.#memory.unjournaled(() => this.#memory.free(held));
   }
 
   /** Returns a pin for a record from `holdCold`, which the pin releases. */
@@ -189,7 +203,7 @@ export class Pins {
     if (this.#records.isCold(h)) return this.pinHeld(this.holdCold(h));
     const memory = this.#memory;
     const kept = new KeptBlocks(memory, store);
-    const value = this.#byRecord.get(h) ?? new PinnedValue(h, this.#byRecord);
+    const value = this.#byRecord.get(h) ?? new PinnedValue(h, this.#byRecord, memory);
     if (value.readers.push(kept) === 1) this.count++;
     const [bytes, start] = [memory.bytes[h >>> SEGMENT_SHIFT]!, (h & UNIT_MASK) << 3];
     const record = bytes.slice(start, start + memory.usableBytes(h));
@@ -203,7 +217,7 @@ export class Pins {
         if (isReleased) return;
         isReleased = true;
         value.readers.splice(value.readers.indexOf(kept), 1);
-        if (value.readers.length === 0 && !this.#isAbandoned) this.#end(value);
+        if (value.readers.length === 0 && !this.#isAbandoned) memory.unjournaled(() => this.#end(value));
       },
     };
   }
@@ -257,7 +271,11 @@ export class Pins {
 
   /** Reports a record without a key, from which hang blocks that the last change has cut out of its value. */
   holdsCut(h: Handle): boolean {
-    return this.#hold(this.#changed, h);
+    const value = this.#changed;
+    const { journal } = this.#memory;
+    if (value === undefined || journal === undefined) return this.#hold(value, h);
+    journal.onCommit(() => (value.readers.length > 0 ? this.#hold(value, h) : this.#owner.discardRecord(h)));
+    return true;
   }
 
   /** Reports a removed key that is about to be freed. Like `holdsCut`, returns true if it must not be. */

@@ -248,6 +248,7 @@ export class Records {
   }
 
   setVolatilePosition(h: Handle, position: number): void {
+    this.memory.keepForUndo(h, 4 * VOLATILE_POSITION, 4 * VOLATILE_POSITION + 4);
     this.memory.words[h >>> SEGMENT_SHIFT]![((h & UNIT_MASK) << 1) + VOLATILE_POSITION] = position;
   }
 

@@ -34,6 +34,10 @@
 // handle that `write`, `digestElements` or a cutter takes out of a block. Trees and arrays of handles do so themselves.
 // Blocks that are cut out to be freed later go to `db.releaseCut`.
 //
+// Undo (journal.ts) needs nothing more than that, for every write: `memory.keepForUndo` or `memory.wordsToChange` serve
+// for bytes that no reader of a pin uses. The record, with its root, and a packed value are kept by `beginChange`. A
+// type remembers no handle from one command to the next.
+//
 // Tier (src/store/tier): a cold value is read through a copy, by `records.locate` or by FieldTable, and `beginChange`
 // makes it hot. The copy becomes the value, so what was opened before stays valid.
 //
@@ -104,6 +108,8 @@ export interface ValueKind {
    * client has used the key lately. Returns the next cursor, which grows by the number of blocks.
    */
   coolParts?(words: Uint32Array, root: number, cursor: number, isIdle: boolean): number;
+  /** Returns a size that is the same on all nodes, for the journal's price. Only if the count says little about it. */
+  logicalBytes?(words: Uint32Array, root: number): number;
   /** Returns the memory that the check of a snapshot needs for the value, if that is less than the value's. */
   checkBytes?(words: Uint32Array, root: number): number;
 }

@@ -40,6 +40,11 @@ export class Versions {
   readonly period: number;
   /** Age, in entries, at which a version is settled even without a checkpoint. */
   readonly span: number;
+  /** Set by the journal: `stampAbsent` notes the versions that it replaces. */
+  isNoting = false;
+  /** Length of these notes, which are pairs of a bucket and its version. A record makes at most one for each bucket. */
+  noted = 0;
+  readonly #notes: number[] = [];
   readonly #mask: number;
   readonly #buckets = new Float64Array(BUCKETS).fill(ABSENT);
 
@@ -102,7 +107,19 @@ export class Versions {
    * another history than before.
    */
   stampAbsent(hash: number, database: number): void {
-    this.#buckets[(hash ^ database) & (BUCKETS - 1)] = (this.index * RECORDS + this.record) * 2 + ABSENT;
+    const bucket = (hash ^ database) & (BUCKETS - 1);
+    const version = (this.index * RECORDS + this.record) * 2 + ABSENT;
+    if (this.isNoting && this.#buckets[bucket] !== version) {
+      this.#notes[this.noted++] = bucket;
+      this.#notes[this.noted++] = this.#buckets[bucket]!;
+    }
+    this.#buckets[bucket] = version;
+  }
+
+  /** Gives the buckets the versions that they had when `noted` had this value. */
+  undoTo(noted: number): void {
+    for (; this.noted > noted; this.noted -= 2)
+      this.#buckets[this.#notes[this.noted - 2]!] = this.#notes[this.noted - 1]!;
   }
 
   ofAbsent(hash: number, database: number): number {

@@ -8,11 +8,12 @@
 // holds the next one's number in its first word; `next` and `previous` link the slabs of a class that have room.
 //
 // What must hold: usedBytes is the sum of the usable bytes of all blocks in use; with every block freed it is 0. A
-// block that was freed, but is held for a pin, counts in heldBytes instead. Values on a tier's disk count as they did in
+// block that was freed, but is held for a pin or a journal, counts in heldBytes instead. Values on a tier's disk count as they did in
 // memory, and their copies do not count.
 // A new block's contents are undefined. Metadata are typed arrays, outside the heap. Hot: indexes them directly.
 import { assertLocal as assert } from '../../base/assert.ts';
 import { KiB, MiB } from '../../base/limits.ts';
+import type { BlockJournal } from './block-journal.ts';
 import { CLASS_MASK, PageKind, PageRuns, runLength } from './page-runs.ts';
 import { type BlockBytes, type BlockId, type BlockKeeper, isBigId, type PastBlocks } from './pin-hooks.ts';
 import type { Handle, PageTable } from './segments.ts';
@@ -156,6 +157,8 @@ export class Memory {
   discard: (bytes: Uint8Array) => void = () => undefined;
   /** Set while a pinned value changes. */
   keeper: BlockKeeper | undefined = undefined;
+  /** Set while changes may have to be undone. */
+  journal: BlockJournal | undefined = undefined;
   /** Set while a pinned value is read as it was. */
   past: PastBlocks | undefined = undefined;
   /** Bytes in use, by segment. */
@@ -236,6 +239,7 @@ export class Memory {
   allocate(bytes: number): Handle {
     const handle = bytes > SLAB_BLOCK_BYTES_MAX ? this.#allocateRun(bytes) : this.#allocateInSlab(bytes);
     if (this.keeper !== undefined) this.keeper.born(handle);
+    if (this.journal !== undefined) this.journal.born(handle);
     return handle;
   }
 
@@ -264,7 +268,7 @@ export class Memory {
   }
 
   free(handle: Handle): void {
-    if (this.keeper !== undefined && this.#holds(this.keeper, handle)) return;
+    if ((this.keeper !== undefined || this.journal !== undefined) && this.#holds(handle)) return;
     const segment = handle >>> SEGMENT_SHIFT;
     const unit = handle & UNIT_MASK;
     const table = this.#pages[segment]!;
@@ -314,11 +318,36 @@ export class Memory {
     return isBigId(id) ? this.bigBytes[id]!.length : this.usableBytes(id);
   }
 
-  // Hooks of pinned values (src/store/keyspace/pins.ts).
+  // Hooks of pinned values (src/store/keyspace/pins.ts) and of the journal (block-journal.ts).
 
-  /** Must be called before a block of a value is written, or bytes [from, to) of a long one. */
+  /** Must be called before a block of a value is written, or its bytes [from, to). */
   keep(id: BlockId, from = 0, to = BYTES_ALL): void {
     if (this.keeper !== undefined && id !== 0) this.keeper.keep(id, from, to);
+    if (id !== 0) this.keepForUndo(id, from, to);
+  }
+
+  /** Does what `keep` does, for bytes that no reader of a pinned value uses, such as those of a hash table. */
+  keepForUndo(id: BlockId, from = 0, to = BYTES_ALL): void {
+    if (this.journal === undefined) return;
+    if (to === BYTES_ALL) this.journal.keepWhole(id);
+    else this.journal.keep(id, from, to);
+  }
+
+  /** Returns the view through which such a block is written, and keeps the block. */
+  wordsToChange(handle: Handle): Uint32Array {
+    if (this.journal !== undefined) this.journal.keepWhole(handle);
+    return this.words[handle >>> SEGMENT_SHIFT]!;
+  }
+
+  /** Runs work that no undo takes back. It must not write to a block that a key has, or had when the journal began. */
+  unjournaled<Result>(work: () => Result): Result {
+    const { journal } = this;
+    this.journal = undefined;
+    try {
+      return work();
+    } finally {
+      this.journal = journal;
+    }
   }
 
   /** Must be called on each handle that a reader of pinned values takes out of a block. */
@@ -339,15 +368,25 @@ export class Memory {
     return span;
   }
 
-  #holds(keeper: BlockKeeper, id: BlockId): boolean {
-    if (!keeper.holds(id)) return false;
-    this.#counts[2]! += this.#countedBytes(id);
-    return true;
+  #holds(id: BlockId): boolean {
+    const { journal, keeper } = this;
+    const holds = journal?.holds(id, keeper?.needs(id) === true ? keeper : undefined) ?? keeper?.holds(id);
+    if (holds === true) this.#counts[2]! += this.#countedBytes(id);
+    return holds === true;
   }
 
-  /** Frees a block that a keeper has held. Must not run during a change. */
-  freeHeld(id: BlockId): void {
+  /** Counts a block that was held as in use again. */
+  unhold(id: BlockId): void {
     this.#counts[2]! -= this.#countedBytes(id);
+  }
+
+  /** Frees a block that was held. Must not run during a change. */
+  freeHeld(id: BlockId): void {
+    this.unhold(id);
+    this.freeAny(id);
+  }
+
+  freeAny(id: BlockId): void {
     if (isBigId(id)) this.freeBig(id);
     else this.free(id);
   }
@@ -370,6 +409,7 @@ export class Memory {
     this.bigWords[number] = new Uint32Array(buffer);
     this.#bigTouched[number] = 0;
     this.keeper?.born(number);
+    this.journal?.born(number);
     return number;
   }
 
@@ -381,8 +421,13 @@ export class Memory {
     const touched = Math.ceil(length / PAGE_BYTES) * PAGE_BYTES;
     const before = this.#bigTouched[number]!;
     if (touched <= before) return;
-    this.#bigTouched[number] = touched;
-    this.#counts[1]! += touched - before;
+    this.journal?.grows(number, before);
+    this.setBigUsedBytes(number, touched);
+  }
+
+  setBigUsedBytes(number: number, bytes: number): void {
+    this.#counts[1]! += bytes - this.#bigTouched[number]!;
+    this.#bigTouched[number] = bytes;
   }
 
   /**
@@ -393,6 +438,8 @@ export class Memory {
     const { buffer } = value;
     const length = end - start;
     if (buffer !== this.offered || length < buffer.byteLength * OFFERED_SHARE_MIN) return false;
+    // An undo would give the buffer back to the operating system.
+    if (this.journal !== undefined) return false;
     const from = value.byteOffset + start;
     const at = from & ~3;
     const words = (length + 3) >>> 2;
@@ -411,9 +458,8 @@ export class Memory {
   }
 
   freeBig(number: number): void {
-    if (this.keeper !== undefined && this.#holds(this.keeper, number)) return;
-    this.#counts[1]! -= this.#bigTouched[number]!;
-    this.#bigTouched[number] = 0;
+    if (this.#holds(number)) return;
+    this.setBigUsedBytes(number, 0);
     this.discard(new Uint8Array(this.bigBytes[number]!.buffer));
     this.bigBytes[number] = this.bigBytes[0]!;
     this.bigWords[number] = this.bigWords[0]!;

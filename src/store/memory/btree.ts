@@ -289,11 +289,11 @@ export class BTree {
     );
   }
 
-  /** Does what `#find` does, and keeps the nodes of the path for pins. */
+  /** Does what `#find` does, and keeps the nodes of the path. */
   #findToChange(score: number, bytes: Uint8Array, start: number, end: number): number {
     const at = this.#find(score, bytes, start, end);
     const memory = this.#memory;
-    if (memory.keeper === undefined) return at;
+    if (memory.keeper === undefined && memory.journal === undefined) return at;
     for (let level = 0; level < this.#depth; level++) memory.keep(pathNodes[level]!);
     memory.keep(this.#leaf);
     return at;

@@ -122,6 +122,13 @@ export class Dictionary {
     return this.#table.freeSome(words, at, budget);
   }
 
+  /** Visits all blocks, the records too. */
+  eachBlock(words: Uint32Array, at: number, visit: (block: Handle) => void): void {
+    for (let position = this.size(words, at) - 1; position >= 0; position--) visit(this.at(words, at, position));
+    this.#order.eachBlock(words, at + ORDER, visit);
+    this.#table.eachBlock(words, at, visit);
+  }
+
   /**
    * Moves blocks of table and order, not the records, out of segments being evacuated; all of them if called for every
    * position.
@@ -132,6 +139,7 @@ export class Dictionary {
   }
 
   #setPosition(handle: Handle, position: number): void {
+    this.#memory.keepForUndo(handle, 4 * RECORD_POSITION, 4 * RECORD_POSITION + 4);
     this.#memory.words[handle >>> SEGMENT_SHIFT]![((handle & UNIT_MASK) << 1) + RECORD_POSITION] = position;
   }
 }

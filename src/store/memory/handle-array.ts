@@ -31,6 +31,7 @@ const FREE_PLACES_MAX = CHUNK_PLACES + CHUNK_PLACES / 2;
 
 export class HandleArray {
   readonly #memory: Memory;
+  readonly #free = (block: Handle): void => this.#memory.free(block);
 
   constructor(memory: Memory) {
     this.#memory = memory;
@@ -70,11 +71,16 @@ export class HandleArray {
   }
 
   clear(words: Uint32Array, at: number): void {
+    this.eachBlock(words, at, this.#free);
+    words.fill(0, at, at + HANDLE_ARRAY_WORDS);
+  }
+
+  /** Visits the array's own blocks. `visit` may free them. */
+  eachBlock(words: Uint32Array, at: number, visit: (block: Handle) => void): void {
     const block = words[at + BLOCK]!;
     const chunks = words[at + PLACES]! >>> CHUNK_SHIFT;
-    if (chunks > 1) for (let chunk = 0; chunk < chunks; chunk++) this.#memory.free(this.#word(block, chunk));
-    if (block !== 0) this.#memory.free(block);
-    words.fill(0, at, at + HANDLE_ARRAY_WORDS);
+    if (chunks > 1) for (let chunk = 0; chunk < chunks; chunk++) visit(this.#word(block, chunk));
+    if (block !== 0) visit(block);
   }
 
   /** Moves the blocks that lead to `position` out of segments being evacuated. */
@@ -100,7 +106,7 @@ export class HandleArray {
   }
 
   #setWord(handle: Handle, word: number, value: number): void {
-    this.#memory.keep(handle);
+    this.#memory.keep(handle, 4 * word, 4 * word + 4);
     this.#memory.words[handle >>> SEGMENT_SHIFT]![((handle & UNIT_MASK) << 1) + word] = value;
   }
 

@@ -135,7 +135,7 @@ export class KeptBlocks implements PastBlocks {
       copies.bytes.set(record, h * UNIT_BYTES);
       this.#memory.past = this;
       try {
-        return slice(h);
+        return this.#memory.unjournaled(() => slice(h));
       } finally {
         this.#memory.past = undefined;
         this.#store.loaded.clear();

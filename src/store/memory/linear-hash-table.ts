@@ -161,7 +161,7 @@ export class LinearHashTable {
     const number = pageNumber(this.#hash(handle), words[at + PAGES]!);
     const page = this.#pages.get(words, at + PAGES, number);
     const place = this.#placeOf(page, handle);
-    const own = this.#memory.words[page >>> SEGMENT_SHIFT]!;
+    const own = this.#memory.wordsToChange(page);
     const word = (page & UNIT_MASK) << 1;
     const places = own[word]! >>> PLACES_SHIFT;
     const last = (own[word]! & COUNT_MASK) - 1;
@@ -182,7 +182,7 @@ export class LinearHashTable {
   replace(words: Uint32Array, at: number, handle: Handle, next: Handle): void {
     const page = this.#pages.get(words, at + PAGES, pageNumber(this.#hash(handle), words[at + PAGES]!));
     const place = this.#placeOf(page, handle);
-    const own = this.#memory.words[page >>> SEGMENT_SHIFT]!;
+    const own = this.#memory.wordsToChange(page);
     const word = (page & UNIT_MASK) << 1;
     own[word + 1 + (own[word]! >>> (PLACES_SHIFT + 2)) + place] = next;
   }
@@ -238,7 +238,7 @@ export class LinearHashTable {
     let left = budget;
     while (left > 0 && words[at + PAGES]! > 0) {
       const page = this.#pages.get(words, at + PAGES, words[at + PAGES]! - 1);
-      const own = memory.words[page >>> SEGMENT_SHIFT]!;
+      const own = memory.wordsToChange(page);
       const word = (page & UNIT_MASK) << 1;
       const handles = word + 1 + (own[word]! >>> (PLACES_SHIFT + 2));
       if (free !== undefined) {
@@ -270,6 +270,12 @@ export class LinearHashTable {
       const head = this.#memory.words[page >>> SEGMENT_SHIFT]![(page & UNIT_MASK) << 1]!;
       this.#pages.set(words, at + PAGES, number, this.#remake(page, head >>> PLACES_SHIFT));
     }
+  }
+
+  /** Visits the table's own blocks. */
+  eachBlock(words: Uint32Array, at: number, visit: (block: Handle) => void): void {
+    for (let number = 0; number < words[at + PAGES]!; number++) visit(this.#pages.get(words, at + PAGES, number));
+    this.#pages.eachBlock(words, at + PAGES, visit);
   }
 
   /** Asserts every invariant. For tests: reads the whole table. */
@@ -407,7 +413,7 @@ export class LinearHashTable {
 
   /** Appends a member to a page that has room. */
   #append(page: Handle, tag: number, handle: Handle): void {
-    const own = this.#memory.words[page >>> SEGMENT_SHIFT]!;
+    const own = this.#memory.wordsToChange(page);
     const word = (page & UNIT_MASK) << 1;
     const count = own[word]! & COUNT_MASK;
     this.#memory.bytes[page >>> SEGMENT_SHIFT]![((word + 1) << 2) + count] = tag;
@@ -448,7 +454,7 @@ export class LinearHashTable {
     const bit = 2 ** (31 - Math.clz32(pages));
     const number = pages - bit;
     const page = this.#pages.get(words, at + PAGES, number);
-    const own = all[page >>> SEGMENT_SHIFT]!;
+    const own = this.#memory.wordsToChange(page);
     const word = (page & UNIT_MASK) << 1;
     const count = own[word]! & COUNT_MASK;
     const handles = word + 1 + (own[word]! >>> (PLACES_SHIFT + 2));

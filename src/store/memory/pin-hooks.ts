@@ -22,8 +22,13 @@ export interface BlockKeeper {
   keep(id: BlockId, from: number, to: number): void;
   /** Reports a block that is about to be freed. Returns true if it must stay as it is, until `Memory.freeHeld`. */
   holds(id: BlockId): boolean;
-  /** Takes over a hold on a cold block that the value no longer has (src/store/tier/cold-values.ts). */
-  holdsStub(stub: number): void;
+  /** Reports a block that a journal is about to hold. Returns true if `holds` must be asked before it is freed. */
+  needs(id: BlockId): boolean;
+  /**
+   * Takes over a hold on a cold block that the value no longer has (src/store/tier/cold-values.ts). Returns false if
+   * the pin has ended.
+   */
+  holdsStub(stub: number): boolean;
 }
 
 /** Gives a reader the blocks as they were, during one of its slices. */

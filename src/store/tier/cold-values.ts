@@ -12,6 +12,7 @@ import { arbitraryBytes } from '../../base/bytes.ts';
 import { errorText } from '../../base/errors.ts';
 import { MiB } from '../../base/limits.ts';
 import type { Memory } from '../memory/allocator.ts';
+import type { BlockKeeper } from '../memory/pin-hooks.ts';
 import { type Handle, SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
 import { Extents, NO_PLACE, type Piece } from './extents.ts';
 import { type Stub, Stubs, StubWord } from './stubs.ts';
@@ -35,6 +36,7 @@ export interface Builder {
   /** Returns a block from which all the value's blocks hang. `bytes` is a block with the `length` bytes of the tier. */
   build(bytes: Handle, length: number): Handle;
   free(built: Handle): void;
+  eachBlock(built: Handle, visit: (block: Handle) => void): void;
 }
 
 /** Value that is being read without blocking. */
@@ -130,23 +132,37 @@ export class ColdValues {
     stubs.set(first, StubWord.state, OWNED);
     this.#countValue(hotBytes, 1);
     this.tier.counts.cooled++;
+    this.#memory.journal?.onUndo(() => this.drop(first));
     return first;
   }
 
-  /** Ends the key's use of a value. A pinned stream may still need it. */
+  /** Ends the key's use of a value. A pinned stream or an undo may still need it. */
   drop(stub: Stub): void {
     this.dropCopy(stub);
     this.#countValue(this.hotBytesOf(stub), -1);
     this.#flag(stub, OWNED, false);
     this.hold(stub);
-    const { keeper } = this.#memory;
-    if (keeper === undefined) this.letGo(stub);
-    else keeper.holdsStub(stub);
+    const { journal, keeper } = this.#memory;
+    if (journal === undefined) return this.#passHold(stub, keeper);
+    journal.onCommit(() => this.#passHold(stub, keeper));
+    journal.onUndo(() => {
+      this.#countValue(this.hotBytesOf(stub), 1);
+      this.#flag(stub, OWNED, true);
+      this.letGo(stub);
+    });
+  }
+
+  #passHold(stub: Stub, keeper: BlockKeeper | undefined): void {
+    if (keeper?.holdsStub(stub) !== true) this.letGo(stub);
   }
 
   /** Drops a value that has a copy, and returns the copy, which belongs to the caller from now on. */
   take(stub: Stub, copyBytes: number): Handle {
     const copy = this.#stubs.get(stub, StubWord.copy);
+    const { journal } = this.#memory;
+    // An undo makes the value cold again, and frees the copy like any new block.
+    if (journal !== undefined && this.#has(stub, BUILT)) this.#builder.eachBlock(copy, (block) => journal.born(block));
+    else journal?.born(copy);
     this.#stubs.set(stub, StubWord.copy, 0);
     this.#flag(stub, BUILT, false);
     this.#countCopy(-copyBytes);
@@ -215,6 +231,8 @@ export class ColdValues {
   }
 
   setSum(stub: Stub, low: number, high: number): void {
+    const [oldLow, oldHigh] = [this.sumLowOf(stub), this.sumHighOf(stub)];
+    this.#memory.journal?.onUndo(() => this.setSum(stub, oldLow, oldHigh));
     this.#stubs.set(stub, StubWord.sumLow, low);
     this.#stubs.set(stub, StubWord.sumHigh, high);
   }
@@ -344,12 +362,12 @@ export class ColdValues {
     if (this.#has(stub, BUILT) || this.#memory.isEvacuating(copy)) this.dropCopy(stub);
   }
 
-  /** Counts what `change` allocates or frees as copies. They are no part of a value that is pinned meanwhile. */
+  /** Counts what `change` allocates or frees as copies. They are no part of a value that is pinned or undone. */
   #asCopy<Result>(change: () => Result): Result {
     const memory = this.#memory;
     const { blockBytes, keeper, past } = memory;
     memory.keeper = memory.past = undefined;
-    const result = change();
+    const result = memory.unjournaled(change);
     memory.keeper = keeper;
     memory.past = past;
     this.#countCopy(memory.blockBytes - blockBytes);

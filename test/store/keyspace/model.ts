@@ -15,7 +15,7 @@ interface ModelKey {
 }
 
 /** A database by the rules: order is append, overwrite in place, remove by moving the last. */
-class ModelDatabase {
+export class ModelDatabase {
   readonly keys = new Map<string, ModelKey>();
   readonly order = new SwapList();
   readonly volatile = new SwapList();
@@ -33,6 +33,14 @@ class ModelDatabase {
     if (this.keys.get(text)!.expiryMs >= 0) this.volatile.remove(text);
     this.keys.delete(text);
     this.order.remove(text);
+  }
+
+  copy(): ModelDatabase {
+    const copy = new ModelDatabase();
+    for (const [text, key] of this.keys) copy.keys.set(text, key);
+    for (const text of this.order.items) copy.order.add(text);
+    for (const text of this.volatile.items) copy.volatile.add(text);
+    return copy;
   }
 
   clear(): void {

@@ -20,6 +20,7 @@ function chainKind(memory: Memory): ValueKind {
   const [chain, source] = [new Chain(memory), new Chain(memory)];
   return {
     rootBytes: ROOT_BYTES,
+    logicalBytes: (words, root) => chain.open(words, root).bytes,
     *digestElements(words, root, sum) {
       for (let i = 0; i < chain.open(words, root).length; i++)
         for (let from = 0, { bytes } = chain.subFilter(i); from < bytes; from += DIGEST_BATCH_BYTES) {

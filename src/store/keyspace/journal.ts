@@ -1,0 +1,272 @@
+// Journal of a keyspace, by which the writes of a script or a transaction are undone. Levels nest: the writes of an
+// inner level can be undone alone, and join the outer level when they are committed.
+//
+// The undo is physical, so no command has code for it. The blocks of keys, values and tables go back to their bytes
+// (store/memory/block-journal.ts), and the few numbers outside them to their saved values. A removed value that is
+// rooted stays untouched until the commit.
+//
+// What must hold:
+// - After an undo each key has the handle, the positions, the version and the memory that it had before. So nothing
+//   that a later command sees depends on the undone writes, or on a node's listeners, pins and tier.
+// - Listeners hear of each write at once, and nothing of an undo. They use `onUndo` and `onCommit`.
+// - Work on memory that belongs to no key, such as lazy freeing and the tier's copies, runs in `Memory.unjournaled`.
+// - A value that an open level has written is not pinned, unless an undo releases that pin unread.
+// - The journal's size differs from node to node, and decides nothing. Only `priceBytes` may.
+import { assert } from '../../base/assert.ts';
+import { KiB } from '../../base/limits.ts';
+import { BlockJournal } from '../memory/block-journal.ts';
+import { copyWords } from '../memory/bytes.ts';
+import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
+import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
+import { NO_ROW, RowIndex } from '../memory/row-index.ts';
+import type { KeyspaceContext } from './keyspace-context.ts';
+import { TableTotals } from './table-totals.ts';
+import type { Handle } from './types.ts';
+
+/** Prices: of a key's record without its name, of one change of a rooted value, and the most for each of its elements. */
+const RECORD_PRICE_BYTES = 128;
+const ROOTED_CHANGE_PRICE_BYTES = 2 * KiB;
+const ELEMENT_PRICE_BYTES = 256;
+const KEY_PRICE_BYTES_MAX = 0xffff_ffff;
+
+/** State of a key table outside its blocks. */
+export interface TableState {
+  readonly keys: Uint32Array;
+  readonly volatile: Uint32Array;
+  readonly totals: TableTotals;
+}
+
+export interface ExpiryCounts {
+  expiredKeys: number;
+  expiredFields: number;
+}
+
+interface SavedTable extends TableState {
+  table: TableState;
+}
+
+function copyTable(from: TableState, to: TableState): void {
+  copyWords(from.keys, 0, to.keys, 0, DICTIONARY_WORDS);
+  copyWords(from.volatile, 0, to.volatile, 0, HANDLE_ARRAY_WORDS);
+  to.totals.copyFrom(from.totals);
+}
+
+class Level implements ExpiryCounts {
+  readonly blocks: BlockJournal;
+  /** Tables as they were before their first change: the first `tableCount`. The others wait to be used again. */
+  readonly tables: SavedTable[] = [];
+  tableCount = 0;
+  /** Records of removed keys and of cut blocks, which the commit frees. */
+  readonly removed: Handle[] = [];
+  hasFinalWrites = false;
+  /** Numbers at the level's beginning. */
+  notedVersions = 0;
+  expiredKeys = 0;
+  expiredFields = 0;
+  readonly #internals: KeyspaceContext;
+
+  constructor(internals: KeyspaceContext) {
+    this.#internals = internals;
+    this.blocks = new BlockJournal(internals.memory);
+  }
+
+  /** Saves `state` as that of the table, unless the level has an earlier one. */
+  save(table: TableState, state: TableState): void {
+    for (let i = 0; i < this.tableCount; i++) if (this.tables[i]!.table === table) return;
+    const saved = (this.tables[this.tableCount++] ??= {
+      table,
+      keys: new Uint32Array(DICTIONARY_WORDS),
+      volatile: new Uint32Array(HANDLE_ARRAY_WORDS),
+      totals: new TableTotals(this.#internals),
+    });
+    saved.table = table;
+    copyTable(state, saved);
+    this.blocks.isKeeping = true;
+  }
+
+  clear(): void {
+    this.tableCount = 0;
+    if (this.removed.length > 0) this.removed.length = 0;
+  }
+}
+
+export class Journal {
+  /** Number of open levels. */
+  depth = 0;
+  /** Rises whenever a level begins or ends, and at `makeFinal`. A listener needs only one action for each value. */
+  epoch = 0;
+  /**
+   * Price of the copies since the outermost level began, which follows from logical sizes alone. A change costs the
+   * bytes that it overwrites, or a fixed amount in a rooted value, and all changes of a key at most about its size.
+   * Creating and removing keys cost nothing.
+   */
+  priceBytes = 0;
+  readonly #internals: KeyspaceContext;
+  readonly #counts: ExpiryCounts;
+  /** Open levels, the outermost first, and then those that wait to be used again. */
+  readonly #levels: Level[] = [];
+  /** Bytes that further changes of a key can still cost, by its hash and its database. */
+  readonly #unpriced = new RowIndex();
+
+  constructor(internals: KeyspaceContext, counts: ExpiryCounts) {
+    this.#internals = internals;
+    this.#counts = counts;
+  }
+
+  get isOpen(): boolean {
+    return this.depth > 0;
+  }
+
+  /** True if `undo` would take back a write. The deletion of an expired key is one. */
+  get hasWritten(): boolean {
+    return this.#innermost.tableCount > 0;
+  }
+
+  /** True if `makeFinal` was called since the innermost level began. */
+  get hasFinalWrites(): boolean {
+    return this.#innermost.hasFinalWrites;
+  }
+
+  get #innermost(): Level {
+    assert(this.depth > 0, 'the journal has an open level');
+    return this.#levels[this.depth - 1]!;
+  }
+
+  /** Opens a level, between two commands. `commit` or `undo` must follow. */
+  begin(): void {
+    const level = (this.#levels[this.depth] ??= new Level(this.#internals));
+    if (this.depth++ === 0) {
+      this.priceBytes = 0;
+      this.#unpriced.clear();
+    }
+    level.hasFinalWrites = false;
+    this.#start(level);
+    this.#resume();
+  }
+
+  /** Ends the innermost level. Its writes join the level around it, or become final. */
+  commit(): void {
+    const level = this.#leave();
+    if (this.depth === 0) this.#settle(level);
+    else this.#join(level, this.#innermost);
+    this.#resume();
+  }
+
+  /** Ends the innermost level, and takes back those of its writes that are not final. */
+  undo(): void {
+    const level = this.#leave();
+    for (let i = 0; i < level.tableCount; i++) copyTable(level.tables[i]!, level.tables[i]!.table);
+    this.#internals.versions.undoTo(level.notedVersions);
+    this.#counts.expiredKeys = level.expiredKeys;
+    this.#counts.expiredFields = level.expiredFields;
+    level.blocks.undo();
+    level.clear();
+    this.#resume();
+  }
+
+  /** Makes the writes of all open levels final. The levels stay open for the writes that follow. */
+  makeFinal(): void {
+    if (this.depth === 0) return;
+    const open = this.#levels.slice(0, this.depth);
+    while (this.depth > 0) this.commit();
+    for (const level of open) {
+      level.hasFinalWrites = true;
+      this.#start(level);
+    }
+    this.depth = open.length;
+    this.#resume();
+  }
+
+  /** Runs a change that can't be undone, and so makes the earlier writes final too. */
+  runFinal(change: () => void): void {
+    this.makeFinal();
+    this.#internals.memory.unjournaled(change);
+    // Listeners may have put off their part of the change.
+    this.makeFinal();
+  }
+
+  /** Runs the action, which changes no key, after the innermost level's writes are undone. The newest runs first. */
+  onUndo(action: () => void): void {
+    this.#innermost.blocks.onUndo(action);
+  }
+
+  /** Runs the action, which changes no key, once the writes so far are final. An undo drops it. */
+  onCommit(action: () => void): void {
+    this.#innermost.blocks.onCommit(action);
+  }
+
+  #start(level: Level): void {
+    level.notedVersions = this.#internals.versions.noted;
+    level.expiredKeys = this.#counts.expiredKeys;
+    level.expiredFields = this.#counts.expiredFields;
+  }
+
+  #leave(): Level {
+    const level = this.#innermost;
+    const { memory } = this.#internals;
+    this.depth--;
+    memory.journal = memory.keeper = undefined;
+    return level;
+  }
+
+  #resume(): void {
+    const { memory, versions } = this.#internals;
+    memory.journal = this.depth === 0 ? undefined : this.#innermost.blocks;
+    this.epoch++;
+    versions.isNoting = this.depth > 0;
+  }
+
+  #settle(level: Level): void {
+    const { removed } = level;
+    this.#internals.versions.noted = 0;
+    for (let i = 0; i < removed.length; i++) this.#internals.discardRecord(removed[i]!);
+    level.blocks.commit();
+    level.clear();
+  }
+
+  #join(level: Level, outer: Level): void {
+    for (let i = 0; i < level.tableCount; i++) outer.save(level.tables[i]!.table, level.tables[i]!);
+    level.blocks.joinInto(outer.blocks);
+    this.#resume();
+    for (const h of level.removed) this.#internals.discardRecord(h);
+    level.clear();
+  }
+
+  // Calls of the keyspace, while the memory has a journal.
+
+  /** Must be called before a table, or any of its keys, changes. */
+  willChange(table: TableState): void {
+    this.#innermost.save(table, table);
+  }
+
+  /** Charges a change of a key that overwrites up to `bytes` of a string or a packed value. */
+  charge(db: number, h: Handle, bytes: number): void {
+    const { records } = this.#internals;
+    const unpriced = this.#unpriced;
+    const kind = records.kind(h);
+    const hash = records.hash(h) >>> 0;
+    let row = unpriced.find(hash, db);
+    if (row === NO_ROW) {
+      const valueBytes =
+        kind === undefined
+          ? records.length(h)
+          : (kind.logicalBytes?.(records.rootWords(h), records.rootAt(h)) ??
+            records.rootCount(h) * ELEMENT_PRICE_BYTES);
+      row = unpriced.add(hash, db, Math.min(valueBytes, KEY_PRICE_BYTES_MAX));
+      this.priceBytes += RECORD_PRICE_BYTES + records.keyLength(h);
+    }
+    const price = Math.min(unpriced.value(row), kind === undefined ? bytes : ROOTED_CHANGE_PRICE_BYTES);
+    unpriced.setValue(row, unpriced.value(row) - price);
+    this.priceBytes += price;
+  }
+
+  /** Frees a record that is in no table, and its value, as far as an undo allows. */
+  discard(h: Handle): void {
+    const { pins, records } = this.#internals;
+    const { blocks, removed } = this.#innermost;
+    // Going through a rooted value takes time and copies. That is in proportion only if the level has built as much.
+    const isCheap = records.kind(h) === undefined || (blocks.isBorn(h) && records.memoryUsage(h) <= blocks.bornBytes);
+    if (isCheap && !pins.has(h)) records.free(h);
+    else removed.push(h);
+  }
+}
