@@ -88,7 +88,7 @@ export class ZsetMembers implements MemberOrder {
   }
 
   setScore(handle: Handle, score: number): void {
-    this.#memory.keep(handle);
+    this.#memory.keep(handle, 8 * SCORE, 8 * SCORE + 8);
     this.#memory.doubles[handle >>> SEGMENT_SHIFT]![(handle & UNIT_MASK) + SCORE] = score;
   }
 

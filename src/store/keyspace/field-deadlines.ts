@@ -7,7 +7,7 @@
 import type { Memory } from '../memory/allocator.ts';
 import { HANDLE_ARRAY_WORDS, HandleArray } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
-import { deadlineOf, fieldAt, fieldLength, placeOf, setPlace } from './field-record.ts';
+import { DATED_HEAD_BYTES, deadlineOf, fieldAt, fieldLength, placeOf, setPlace } from './field-record.ts';
 import type { Handle } from './types.ts';
 
 export const FIELD_DEADLINES_WORDS = HANDLE_ARRAY_WORDS;
@@ -123,7 +123,8 @@ export class FieldDeadlines {
 
   #put(words: Uint32Array, at: number, record: Handle, place: number): void {
     this.#heap.set(words, at, place, record);
-    setPlace(this.#memory.wordsToChange(record), (record & UNIT_MASK) << 1, place);
+    this.#memory.keepForUndo(record, 0, DATED_HEAD_BYTES);
+    setPlace(this.#memory.words[record >>> SEGMENT_SHIFT]!, (record & UNIT_MASK) << 1, place);
   }
 
   #place(record: Handle): number {

@@ -15,6 +15,8 @@ const PLAIN_WORDS = 3;
 const DEADLINE = 3;
 const PLACE = 5;
 const DATED_WORDS = 6;
+/** Bytes at a record's beginning that include deadline and place. */
+export const DATED_HEAD_BYTES = 4 * DATED_WORDS;
 const VALUE_LENGTH_SHIFT = 16;
 const VALUE_LENGTH_LONG = 0xffff;
 const TWO_32 = 0x1_0000_0000;

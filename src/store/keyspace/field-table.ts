@@ -18,6 +18,7 @@ import { ColdTables } from './cold-tables.ts';
 import { Lanes } from './digest.ts';
 import { FIELD_DEADLINES_WORDS, FieldDeadlines } from './field-deadlines.ts';
 import {
+  DATED_HEAD_BYTES,
   deadlineOf,
   fieldAt,
   fieldLength,
@@ -167,6 +168,7 @@ export class FieldTable implements ValueKind {
     this.#forgetDeadline(words, root, old);
     let record = old;
     if (memory.usableBytes(old) === memory.roundUp(bytes)) {
+      memory.keep(old);
       const position = memory.words[old >>> SEGMENT_SHIFT]![((old & UNIT_MASK) << 1) + 1]!;
       this.#write(old, hash, field, fStart, fEnd, value, vStart, vEnd);
       memory.words[old >>> SEGMENT_SHIFT]![((old & UNIT_MASK) << 1) + 1] = position;
@@ -212,6 +214,7 @@ export class FieldTable implements ValueKind {
       memory.free(record);
     }
     if (deadlineMs > 0) {
+      memory.keep(next, 0, DATED_HEAD_BYTES);
       setDeadline(memory.words[next >>> SEGMENT_SHIFT]!, (next & UNIT_MASK) << 1, deadlineMs);
       this.#deadlines.add(words, root + DEADLINES, next);
       this.mayHaveDeadlines = true;
@@ -348,8 +351,6 @@ export class FieldTable implements ValueKind {
 
   /** Adds the record's digest to the root's, or subtracts it. */
   #digest(words: Uint32Array, root: number, record: Handle, sign: 1 | -1): void {
-    // A record leaves the digest before it changes.
-    if (sign < 0) this.#memory.keep(record);
     const lanes = this.#lanes;
     this.#digestRecord(record);
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * lanes.low;
