@@ -20,7 +20,7 @@ interface Origin extends WaitingSession {
   readonly user: string | undefined;
 }
 
-/** Change of a key, valid until the next one. */
+/** Final change of a key, valid until the next one. Only the row describes the value: `change.after` may be void. */
 export interface SeenChange {
   readonly change: KeyChange;
   readonly index: number;
@@ -113,14 +113,13 @@ export class ChangeReporter implements ReplayObserver {
     if (index <= this.#reportedIndex || !isAsked) return;
     const origin = this.#origin;
     const row = (): ChangeRow => this.#rowOf(machine, change);
-    this.#taker.take({
-      change,
-      index,
-      timeMs: machine.timeMs,
-      connection: connectionOf(origin),
-      user: origin.user,
-      row,
-    });
+    const seen = { change, index, timeMs: machine.timeMs, connection: connectionOf(origin), user: origin.user, row };
+    const { journal } = machine.keyspace;
+    if (!journal.isOpen) return this.#taker.take(seen);
+    // Later writes of the script may change the key, and will use the arguments' buffer.
+    const args = change.args.map((arg) => (arg instanceof Uint8Array ? Uint8Array.from(arg) : arg));
+    const madeRow = row();
+    journal.onCommit(() => this.#taker.take({ ...seen, change: { ...change, args }, row: () => madeRow }));
   }
 
   #rowOf(machine: Machine, change: KeyChange): ChangeRow {

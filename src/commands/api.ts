@@ -140,6 +140,8 @@ export interface SessionApi {
   discardMulti(): void;
   /** Runs the queue. The reply comes once it is applied or, if it only reads, may be read. */
   exec(): void;
+  /** Returns a function that takes back what the running EXEC does to the session from now on (src/commands/undo.ts). */
+  saveForExec(): () => void;
   /** Returns what the other nodes have answered, just before the running EXEC, to one of its PUBSUB commands. */
   countedByOthers(wanted: SubscriptionQuery): CountsOrError | undefined;
   /** Watches the running command's keys, from argument `first` on, and replies. */

@@ -34,6 +34,7 @@ import { ALWAYS_WRITABLE, EVERY_SLOT, type Redirect, type RoleRules, type SlotRu
 import type { Scripting } from './scripting/state.ts';
 import type { ScriptTry } from './scripting/tries.ts';
 import { Stamps } from './stamps.ts';
+import type { Undo } from './undo.ts';
 
 /**
  * Most expired keys that one read, usually KEYS, has deleted. The others need no deletion before it runs again: the
@@ -73,7 +74,7 @@ export type { PutBackCommand };
 export interface ApplyListener {
   /** Called before each entry. */
   watch(keyspace: Keyspace): void;
-  /** Delivers a message to this node's subscribers. */
+  /** Delivers a message to this node's subscribers, once the writes so far are final. */
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void;
   /** Called before a command is applied. */
   starts(context: CommandContext): void;
@@ -167,6 +168,8 @@ export class CommandContext {
   hasScriptWritten = false;
   /** Set in apply only. */
   room: Room | undefined = undefined;
+  /** Set in apply only, and not in logs whose failed scripts keep their writes. */
+  undo: Undo | undefined = undefined;
   /** apply: memory was short when the record was accepted. For scripts, since only some need more. */
   isShortOfMemory = false;
   /** apply: memory was short because the segments were full. */
@@ -198,7 +201,7 @@ export class CommandContext {
   comeKey = 0;
   /** apply: causes the fault of a DEBUG RECORD, by kind and node name. Returns true if this node's data are to differ. */
   debugFault: ((kind: string, node: string) => boolean) | undefined = undefined;
-  /** apply: called when a budget cuts a record after a write (common/cuts.ts). Never influences the state. */
+  /** apply: called when a record ends half done (common/cuts.ts, undo.ts). Never influences the state. */
   onCut: ((reason: string) => void) | undefined = undefined;
   /** Undefined if there are no clients. */
   listener: ApplyListener | undefined = undefined;

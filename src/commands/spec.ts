@@ -25,13 +25,14 @@ export type { CommandClass, CommandFlag, DataFlags, InsideExec, KeyRange } from 
 
 export type Handler = (context: CommandContext) => void;
 
-/** Form of a command that gives an id to the write inside it. The id goes into the envelope of that write's record. */
+/** Form of a command that says how the write inside it runs. That goes into the envelope of the write's record. */
 export interface Wrapper {
-  /** Number of arguments before the inner command. The last of them is the id. */
+  /** Number of arguments before the inner command. */
   readonly argCount: number;
   /** Error between MULTI and EXEC, for all inner commands but EXEC. */
   readonly inMultiError: string;
-  idError(bytes: Uint8Array, start: number, end: number): string | undefined;
+  /** Judges the id, which is the last of those arguments. A wrapper without an id makes its EXEC atomic. */
+  readonly idError?: (bytes: Uint8Array, start: number, end: number) => string | undefined;
   /** Returns the error for a command that it does not take, alone or in a transaction. */
   innerError(spec: CommandSpec, fullName: string, args: Args, isQueued: boolean): string | undefined;
 }

@@ -125,6 +125,10 @@ export class RecordReplies implements ApplySink {
     return this.#options.host.session(this.#session);
   }
 
+  saveSession(): (() => void) | undefined {
+    return this.session()?.saveForExec();
+  }
+
   server(): ServerApi | undefined {
     return this.#options.host.server();
   }

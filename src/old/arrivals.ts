@@ -34,7 +34,7 @@ const COMMANDS: Names = {
     json.resp json.set json.strappend json.strlen json.toggle json.type`,
   12: `ft.cursor ft.cursor|del ft.cursor|read ft.drop ft.hybrid ft.sugadd ft.sugdel ft.sugget ft.suglen ft.tagvals
     holdfast|searchrows`,
-  18: 'holdfast|cutover holdfast|pause holdfast|writable',
+  18: 'holdfast|atomic holdfast|cutover holdfast|pause holdfast|writable',
 };
 
 /** Commands that ran outside the log before. The version is that of their form as a write. */

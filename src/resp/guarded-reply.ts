@@ -46,6 +46,17 @@ export class GuardedReply implements Reply {
     return this.#reply.isDropped;
   }
 
+  rewinder(): () => void {
+    const rewind = this.#reply.rewinder?.();
+    return () => {
+      try {
+        if (this.#reply !== nullReply) rewind?.();
+      } catch (thrown) {
+        this.#end(thrown);
+      }
+    };
+  }
+
   ok(): void {
     try {
       this.#reply.ok();

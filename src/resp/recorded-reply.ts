@@ -70,6 +70,14 @@ export class RecordedReply implements Reply {
     if (this.#open.length > 0) this.#open.length = 0;
   }
 
+  rewinder(): () => void {
+    const rewind = this.#client.rewinder?.();
+    return () => {
+      rewind?.();
+      this.begin(this.#client, this.#protocol, this.#bytesMax);
+    };
+  }
+
   /** Length of the recording in `bytes`; 0: the reply is above the limit. */
   get length(): number {
     return this.#length > this.#bytesMax ? 0 : this.#length;

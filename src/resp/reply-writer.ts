@@ -194,6 +194,11 @@ export class ReplyWriter implements Reply {
     this.#at = offset;
   }
 
+  rewinder(): () => void {
+    const position = this.position();
+    return () => this.truncate(position);
+  }
+
   ok(): void {
     const chunk = this.#room(5);
     const at = this.#at;

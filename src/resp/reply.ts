@@ -58,6 +58,11 @@ export interface Reply {
   endSet(position: number, count: number): void;
   /** Copies bytes that are in the connection's protocol already. Missing in transactions and scripts. */
   raw?(bytes: Uint8Array, start: number, end: number): void;
+  /**
+   * Returns a function that discards all that is written from now on. Must be called before a reply begins. Missing if
+   * nothing is kept anyway, and in scripts.
+   */
+  rewinder?(): () => void;
   /** True if the reply is discarded, so that a costly one need not be made. No outcome may depend on this. */
   readonly isDropped: boolean;
   /** Bytes that wait for the client, if there is one; callers compare it before and after to measure a reply. */

@@ -14,6 +14,7 @@ import type { KeptPop } from '../commands/pops/saved.ts';
 import type { Handle } from '../store/keyspace/database.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { ServerHost } from './host.ts';
+import { HeldMessages, type MessageSource } from './pubsub/held-messages.ts';
 import { KeyEvents } from './pubsub/key-events.ts';
 import type { SessionView } from './sessions/session-view.ts';
 
@@ -85,7 +86,11 @@ export function listenerFaultsOf(server: Host): ListenerFaults {
   };
 }
 
-function keyEvents({ effects, engine, pubsub, tracking }: Host, failed: (thrown: unknown) => void): KeyEvents {
+function keyEvents(
+  { effects, engine, pubsub, tracking }: Host,
+  send: (source: MessageSource, channel: Uint8Array, message: Uint8Array) => void,
+  failed: (thrown: unknown) => void,
+): KeyEvents {
   const { machine } = engine;
   return new KeyEvents(
     {
@@ -96,8 +101,7 @@ function keyEvents({ effects, engine, pubsub, tracking }: Host, failed: (thrown:
       allChanged: () => tracking.invalidateAll(),
       classes: () => machine.settings['notify-keyspace-events'],
       isForeign: (key) => machine.slots.isForeign(key),
-      publish: (channel, message, everywhere) =>
-        pubsub[everywhere ? 'publish' : 'publishLocally']('channel', channel, message),
+      publish: (channel, message, everywhere) => send(everywhere ? 'event' : 'local-event', channel, message),
       failed,
     },
     effects,
@@ -117,12 +121,17 @@ export class ServerListener implements ApplyListener {
   readonly #faults: ListenerFaults;
   readonly #reads: ReadNotes;
   readonly #events: KeyEvents;
+  readonly #held: HeldMessages;
 
   constructor(server: Host, faults: ListenerFaults) {
     this.#server = server;
     this.#faults = faults;
     this.#reads = new ReadNotes(server);
-    this.#events = keyEvents(server, faults.ofChanges);
+    this.#events = keyEvents(server, this.#send, faults.ofChanges);
+    this.#held = new HeldMessages({
+      deliver: (source, channel, message) => this.#deliver(source, channel, message),
+      overflowed: () => faults.ofChanges(new Error('a script or transaction has caused too many notifications')),
+    });
   }
 
   get effects(): Effects | undefined {
@@ -158,10 +167,27 @@ export class ServerListener implements ApplyListener {
     // Plain messages that waited for an earlier entry of this run of apply come first.
     guarded(() => pubsub.applied(), ofChanges);
     if (replicas.stream.size > 0) guarded(() => replicas.stream.publish(kind, channel, message), replicas.failed);
-    const { loading, machine, origin } = server.engine;
-    if (loading) return;
-    if (kind === 'channel' && machine.isRecordOf(origin)) guarded(() => server.published(channel, message), ofChanges);
-    guarded(() => pubsub.publishLocally(kind, channel, message), ofChanges);
+    if (!server.engine.loading) guarded(() => this.#send(kind, channel, message), ofChanges);
+  }
+
+  /** Delivers a message, or holds it while the running script or transaction may be undone. */
+  readonly #send = (source: MessageSource, channel: Uint8Array, message: Uint8Array): void => {
+    const { engine, pubsub } = this.#server;
+    const { machine, origin } = engine;
+    if (!machine.isApplying || !machine.keyspace.journal.isOpen) return this.#deliver(source, channel, message);
+    const leavesNode = source === 'event' || (source === 'channel' && machine.isRecordOf(origin));
+    if (leavesNode || pubsub.local.mayHear(source === 'shard' ? 'shard' : 'channel', channel))
+      this.#held.hold(machine.keyspace.journal, source, channel, message);
+  };
+
+  #deliver(source: MessageSource, channel: Uint8Array, message: Uint8Array): void {
+    const server = this.#server;
+    const { engine, pubsub } = server;
+    const { ofChanges } = this.#faults;
+    if (source === 'channel' && engine.machine.isRecordOf(engine.origin))
+      guarded(() => server.published(channel, message), ofChanges);
+    const kind = source === 'shard' ? 'shard' : 'channel';
+    guarded(() => pubsub[source === 'event' ? 'publish' : 'publishLocally'](kind, channel, message), ofChanges);
   }
 
   ran(context: CommandContext, cause?: 'expired' | 'evicted'): void {

@@ -254,10 +254,10 @@ export interface ServerHost extends ServerApi {
   readonly gate: {
     /** Returns the error of a command that must not run. */
     refusal(session: SessionView, spec: CommandSpec | undefined, args: Args): string | undefined;
-    /** Does the same for the command inside a wrapper. Its id is args.bytes[idStart, idEnd). */
+    /** Does the same for the command inside wrappers. The id of the first, if any, is args.bytes[idStart, idEnd). */
     innerRefusal(
       session: SessionView,
-      wrapper: Wrapper,
+      wrappers: readonly Wrapper[],
       spec: CommandSpec | undefined,
       args: Args,
       idStart: number,

@@ -1,5 +1,5 @@
-// Logs and counts the records that a budget has cut after a write (src/commands/common/cuts.ts), and warns if
-// `record-seconds-max` would end the node before a budget ends such a record.
+// Counts the scripts and transactions that were undone (src/commands/undo.ts), and logs and counts the records that stay
+// half done. Warns if `record-seconds-max` would end the node before a budget ends such a record.
 import { recordSecondsNeeded } from '../base/record-budgets.ts';
 import type { ServerHost } from './host.ts';
 
@@ -34,6 +34,11 @@ export class RecordCuts {
       { entry: place.index, record: place.record - 1, user: recordUser, reason, total },
       'a script or transaction was cut after a write: its writes so far stay',
     );
+  };
+
+  readonly reportUndone = (): void => {
+    const { engine, stats } = this.#server;
+    if (!engine.loading) stats.events.undoneScripts++;
   };
 
   cron(): void {

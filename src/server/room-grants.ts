@@ -32,9 +32,6 @@ function isOutdated(account: Account | undefined, roomBytes: number): boolean {
   );
 }
 
-const stageOf = (roomBytes: number, slackBytes: number): number =>
-  Number(roomBytes <= 0) + Number(roomBytes + slackBytes <= 0);
-
 export class RoomGrants implements Service {
   readonly #server: Host;
   readonly #maxmemory: Eviction;
@@ -42,9 +39,10 @@ export class RoomGrants implements Service {
   readonly #limits: readonly Eviction[];
   /** State of the last grant. After a failure the next one waits for a tick. */
   #state: 'applied' | 'sent' | 'failed' = 'applied';
-  /** Sizes of the data at which the overdraft's two stages end. Followers keep them too, for a change of leader. */
-  #firstStageBytes = Infinity;
-  #secondStageBytes = Infinity;
+  /** Size of the data at which the overdraft's room ends. Followers keep it too, for a change of leader. */
+  #overdraftEndBytes = Infinity;
+  /** Least size of the data since they have passed that; Infinity while they are below it. */
+  #overdrawnBytes = Infinity;
 
   constructor(server: Host, { eviction, caches }: MemoryJudges) {
     this.#server = server;
@@ -54,7 +52,7 @@ export class RoomGrants implements Service {
 
   tick(): void {
     if (this.#state === 'failed') this.#state = 'applied';
-    this.#placeStages();
+    this.#placeOverdraft();
     this.applied();
   }
 
@@ -63,7 +61,7 @@ export class RoomGrants implements Service {
     const { machine } = engine;
     if (this.#state !== 'applied' || !engine.isLeader || engine.loading || machine.old.growthIsNotCounted) return;
     const { room } = machine;
-    this.#placeStages();
+    this.#placeOverdraft();
     const isDue = this.#isDue;
     if (!room.isGrantOwed && !isDue) return;
     const isMakingRoom = this.#makeRoom();
@@ -80,43 +78,35 @@ export class RoomGrants implements Service {
   }
 
   /**
-   * Lets the overdraft begin where the ceiling's slack ends. Data that were above that before, as after a lowered limit,
-   * get the same room above their lowest size since.
+   * Lets the overdraft end a little above the ceiling's slack. Data that were above that before, as after a lowered
+   * limit, get the same room above their lowest size since.
    */
-  #placeStages(): void {
+  #placeOverdraft(): void {
     const { ceiling, engine } = this.#server;
     const { bytes } = ceiling.lowest;
-    if (bytes === 0 || engine.loading) return void (this.#firstStageBytes = this.#secondStageBytes = Infinity);
-    const { heldBytes } = ceiling;
-    const stageBytes = Math.floor(excessBytesOf(bytes) / 2);
-    const lowestBytes = bytes + 3 * stageBytes;
-    this.#firstStageBytes = Math.max(lowestBytes, Math.min(this.#firstStageBytes, heldBytes + stageBytes));
-    const isPastFirst = heldBytes >= this.#firstStageBytes;
-    this.#secondStageBytes = isPastFirst ? Math.min(this.#secondStageBytes, heldBytes + stageBytes) : Infinity;
+    if (bytes === 0 || engine.loading) return void (this.#overdraftEndBytes = Infinity);
+    const shareBytes = this.#shareBytes;
+    const sinceBytes = Math.min(this.#overdraftEndBytes, ceiling.heldBytes + shareBytes);
+    this.#overdraftEndBytes = Math.max(bytes + 3 * shareBytes, sinceBytes);
+    const isOverdrawn = ceiling.heldBytes >= this.#overdraftEndBytes;
+    this.#overdrawnBytes = isOverdrawn ? Math.min(this.#overdrawnBytes, ceiling.heldBytes) : Infinity;
   }
 
-  get #overdraftRoomBytes(): number {
-    return this.#firstStageBytes - this.#server.ceiling.heldBytes;
+  get #shareBytes(): number {
+    return Math.floor(excessBytesOf(this.#server.ceiling.lowest.bytes) / 2);
   }
 
+  /** Strings get spare room beyond their bounds, so the slack begins where the data have really stopped. */
   get #overdraftSlackBytes(): number {
-    return this.#secondStageBytes === Infinity ? 0 : this.#secondStageBytes - this.#firstStageBytes;
+    return this.#shareBytes + (this.#overdrawnBytes === Infinity ? 0 : this.#overdrawnBytes - this.#overdraftEndBytes);
   }
 
   get #isDue(): boolean {
     const { room } = this.#server.engine.machine;
-    if (isOutdated(room.accountOf(CEILING), this.#ceilingRoomBytes) || this.#isOverdraftOutdated) return true;
+    if (isOutdated(room.accountOf(CEILING), this.#ceilingRoomBytes)) return true;
     for (const limit of this.#limits)
       if (isOutdated(room.accountOf(limit.database ?? MAXMEMORY), limit.roomBytes)) return true;
     return false;
-  }
-
-  /** Apply refuses by the overdraft's stage without asking again, so a change of stage is always logged. */
-  get #isOverdraftOutdated(): boolean {
-    const account = this.#server.engine.machine.room.accountOf(OVERDRAFT);
-    if (account === undefined) return false;
-    const stage = stageOf(this.#overdraftRoomBytes, this.#overdraftSlackBytes);
-    return stage !== stageOf(account.roomBytes, account.slackBytes) || wearOf(account) > RENEWED_SHARE;
   }
 
   /** Memory of deleted values that is not freed yet. */
@@ -149,7 +139,7 @@ export class RoomGrants implements Service {
       if (roomBytes !== Infinity) accounts.push({ scope, roomBytes, slackBytes, spentBytes });
     };
     add(CEILING, this.#ceilingRoomBytes, excessBytesOf(this.#server.ceiling.lowest.bytes) + this.#unfreedBytes);
-    add(OVERDRAFT, this.#overdraftRoomBytes, this.#overdraftSlackBytes);
+    add(OVERDRAFT, this.#overdraftEndBytes - this.#server.ceiling.heldBytes, this.#overdraftSlackBytes);
     for (const limit of this.#limits) {
       const { roomBytes } = limit;
       add(limit.database ?? MAXMEMORY, roomBytes, roomBytes > 0 ? LARGE_GROWTH_BYTES : 0);

@@ -266,6 +266,7 @@ export class Server implements EngineHost, ClientEvents, ServerHost {
     engine.sink.onCountedEmpty = () => this.#gaps.countedEmpty();
     engine.machine.scripting.stats = this.stats;
     engine.machine.onCut = this.#cuts.report;
+    engine.machine.undo.onUndone = this.#cuts.reportUndone;
     engine.gracefulStop.beforeEnd = () => this.pubsub.leave();
     const { clock, config, entropy } = this.options;
     this.#faults = listenerFaultsOf(this);

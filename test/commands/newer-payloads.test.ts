@@ -77,6 +77,7 @@ function passedOn(...commands: (readonly Arg[])[]): string[] {
       {
         audience,
         commandBytesMax: Infinity,
+        save: () => undefined,
         onEffects: (effects) =>
           effects.propagate(audience, {
             command: (_db, { bytes }, start, end) => void passed.push(latin1Of(bytes, start, end)),

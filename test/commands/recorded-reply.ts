@@ -34,6 +34,11 @@ export class RecordedReply implements Reply {
     return text;
   }
 
+  rewinder(): () => void {
+    const text = this.#text;
+    return () => void (this.#text = text);
+  }
+
   #line(text: string): void {
     this.#text += `${text}\r\n`;
   }

@@ -151,6 +151,11 @@ export class FakeSession implements SessionApi {
   exec(): void {
     this.calls.push('exec');
   }
+  saveForExec(): () => void {
+    const { db } = this;
+    return () => void (this.db = db);
+  }
+
   countedByOthers(): undefined {
     return undefined;
   }

@@ -21,9 +21,10 @@ interface Section {
 const SECTIONS: readonly Section[] = [
   {
     title: 'For applications',
-    names: ['read', 'index', 'once', 'changes'],
+    names: ['read', 'index', 'atomic', 'once', 'changes'],
     notes:
-      '[Guarantees](guarantees.md#reads) explains the read levels. [Writes that count once](once.md) and the ' +
+      '[Guarantees](guarantees.md#reads) explains the read levels. [Transactions](transactions.md), ' +
+      '[writes that count once](once.md) and the ' +
       '[change stream](changes.md) have pages of their own.',
   },
   {

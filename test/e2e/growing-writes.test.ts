@@ -63,6 +63,25 @@ test.for([
   await expectWithinLimit(cluster);
 });
 
+test.for([
+  ['transaction', (writes: Command[]): Command[] => [['MULTI'], ...writes, ['EXEC']]],
+  [
+    'script',
+    (writes: Command[]): Command[] => [
+      ['EVAL', writes.map((args) => `redis.call('${args.join("', '")}')`).join(' '), 0],
+    ],
+  ],
+] as const)('a %s that makes 24 copies of its own large value is undone', async ([_what, together], context) => {
+  needs(context, 'procfs');
+  const cluster = await startCluster({ directives: [...DIRECTIVES, '--memory-limit', String(LIMIT_BYTES)] });
+  const [follower] = await cluster.followers();
+  const writes = [['SETRANGE', 't', 20 * MiB, 'x'], ...times(24, (i) => ['BITOP', 'NOT', `t${i}`, 't'])];
+  const replies = await pipeline(follower!, together(writes));
+  await expectWithinLimit(cluster);
+  expect((replies.at(-1) as ErrorReply).text).toContain('OOM command not allowed');
+  expect(await follower!.ask('DBSIZE')).toBe(0);
+});
+
 test('40 SETBIT that make 5 MiB each stop at the first that passes maxmemory, as in Redis', async () => {
   const cluster = await startCluster({ directives: [...DIRECTIVES, '--maxmemory', '20mb'] });
   const [follower] = await cluster.followers();

@@ -51,6 +51,10 @@ export function listenForEffects(build: Build, machine: Machine, seen: string[])
       for (const [text, group] of Map.groupBy(heard, (each) => each.text))
         if (text !== '') seen.push(`for ${group.map(({ name }) => name).join(', ')}: ${text}`);
     },
+    save() {
+      const { length } = seen;
+      return () => void (seen.length = length);
+    },
     failed(thrown) {
       throw thrown;
     },

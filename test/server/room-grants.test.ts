@@ -151,11 +151,11 @@ describe('at the ceiling', () => {
     const node = leader(...LIMIT);
     const replies = ask(node, ...Array.from({ length: 20 }, (_, i) => commands(i)).flat());
     expect(successes(replies)).toBeGreaterThanOrEqual(5);
-    expect(successes(replies) + replies.filter((reply) => reply.startsWith('-OOM ')).length).toBe(20);
+    expect(successes(replies) + replies.filter((reply) => /^-(?:EXECABORT .*)?OOM /.test(reply)).length).toBe(20);
     expect(usedBytes(node)).toBeLessThanOrEqual(CEILING_BYTES);
   });
 
-  test('a script is not held after it has published, nor by its own pcall', () => {
+  test('a script that is held publishes once, and its pcall does not catch the hold', () => {
     const node = leader(...LIMIT);
     const subscriber = send(node, ['SUBSCRIBE news']);
     subscriber.take();
@@ -165,10 +165,47 @@ describe('at the ceiling', () => {
     expect(linesOf(subscriber).filter((line) => line === 'm')).toHaveLength(20);
   });
 
-  test('growth after the first write of a script counts against later records', () => {
+  test('a script that outgrows the room is undone, and HOLDFAST ONCE does not remember that', () => {
     const node = leader(...LIMIT);
-    const script = "redis.call('SET', 'a', 1) for i = 1, 8 do redis.call('COPY', 'template', i) end return 1";
-    expect(ask(node, ['EVAL', script, '0'], 'COPY template b')).toEqual([':1', expect.stringMatching(ABOVE_CEILING)]);
+    ask(node, ...copies(4));
+    const script = "redis.call('SET', 'a', 1) for i = 1, 3 do pcall(redis.call, 'COPY', 'template', i) end return 1";
+    const once = ['HOLDFAST', 'ONCE', `${node.clock.wallMs()}-a`, 'EVAL', script, '0'];
+    expect(ask(node, once, 'DBSIZE')).toEqual([expect.stringMatching(/^-OOM .* \(its writes were undone\)$/), ':5']);
+    expect(ask(node, 'DEL copy0 copy1 copy2 copy3', once, 'DBSIZE')).toEqual([':4', ':1', ':5']);
+    expect(node.server.stats.events.undoneScripts).toBe(1);
+  });
+
+  test.each(['EXEC', 'HOLDFAST ATOMIC EXEC'])('%s that is held half way runs once, with all its replies', (exec) => {
+    const node = leader(...LIMIT);
+    const round = ['WATCH w', 'MULTI', 'INCR n', 'GET n', ...times(3, (i) => `COPY template ${i} REPLACE`), exec];
+    const replies = ask(node, ...Array.from({ length: 20 }, () => round).flat());
+    const counts = Array.from({ length: 20 }, (_, i) => String(i + 1));
+    expect(replies.filter((reply) => !reply.startsWith('+'))).toEqual(
+      counts.flatMap((n) => ['*5', `:${n}`, `$${n.length}`, n, ':1', ':1', ':1']),
+    );
+  });
+
+  test('a held transaction selects its database once, and a held atomic one stays atomic', () => {
+    const node = leader(...LIMIT);
+    const spend = times(5, () => 'COPY template same REPLACE');
+    const client = send(node, [...spend, 'MULTI', 'INCR n', 'SELECT 1', make('a'), make('b'), 'EXEC', 'DBSIZE']);
+    settle(node);
+    expect([linesOf(client).at(-1), ...ask(node, 'GET n')]).toEqual([':2', '$1', '1']);
+    const atomic = ['MULTI', ...copies(2), 'LPOP n', 'HOLDFAST ATOMIC EXEC', 'EXISTS copy0'];
+    expect(ask(node, ...spend, ...atomic).slice(-2)).toEqual([expect.stringMatching(/^-WRONGTYPE/), ':0']);
+  });
+
+  test('a transaction is refused before a command that cannot be undone, if the rest does not fit', () => {
+    const node = leader(...LIMIT);
+    const replies = ask(node, 'MULTI', 'SET a 1', 'SWAPDB 1 2', ...copies(10), 'EXEC', 'DBSIZE');
+    expect(replies.slice(-2)).toEqual([expect.stringMatching(/^-EXECABORT .* OOM /), ':1']);
+  });
+
+  test('writes that outgrow the room behind such a command are undone, and the error says so', () => {
+    const node = leader(...LIMIT);
+    const inversions = times(24, (i) => `BITOP NOT ${i} new`);
+    const replies = ask(node, 'MULTI', 'SET a 1', 'SWAPDB 1 2', make('new'), ...inversions, 'EXEC', 'DBSIZE');
+    expect(replies.slice(-2)).toEqual([expect.stringMatching(/^-ERR .* OOM .* up to its 'swapdb' stay/), ':2']);
   });
 
   test('a transaction counts the copies of a key that it makes itself', () => {
@@ -182,6 +219,11 @@ describe('at the ceiling', () => {
     const writes = times(6000, (i) => (i % 2 ? `ZADD z ${i} m${i}` : `INCRBYFLOAT f${i} 0.5`));
     ask(node, ...writes);
     expect(ask(node, 'MULTI', ...writes, 'EXEC')).toContain(`*${writes.length}`);
+  });
+
+  test('a long script that changes a few keys is not refused for keys that it does not make', () => {
+    const script = "for i = 1, 60000 do redis.call('INCR', i % 10) end return 1";
+    expect(ask(leader(...LIMIT), ['EVAL', script, '0'])).toEqual([':1']);
   });
 
   test('a write whose grant does not come is refused in the end, and the next one runs', () => {
@@ -203,7 +245,7 @@ describe.each([
   ['the ceiling', LIMIT],
   ['the ceiling and a lower maxmemory', [...LIMIT, '--maxmemory', '12mb']],
 ])('writes that may pass %s', (_, directives) => {
-  /** Ceiling, slack, both stages of the overdraft, and one write that passes each. */
+  /** Ceiling, slack, the overdraft with its slack, and what bounds leave out. */
   const BYTES_MAX = CEILING_BYTES + 8 * MiB + 2 * VALUE_BYTES;
   const script = (text: string, i = 0): Command => ['EVAL', text, '0', `copy${i}`];
   const POP = "redis.call('LPOP', 'jobs')";
@@ -224,24 +266,24 @@ describe.each([
   ])('come to an end, and a queue can still be drained: %s', (_how, commands) => {
     const node = withJobs();
     const replies = ask(node, ...Array.from({ length: 100 }, (_, i) => commands(i)).flat());
-    expect(replies.at(-1)).toMatch(/^-OOM .*'maxmemory'/);
+    expect(replies.at(-1)).toMatch(/^-(?:EXECABORT .*)?OOM command not allowed/);
     expect(usedBytes(node)).toBeLessThan(BYTES_MAX);
     expect(successes(ask(node, ...times(500, () => DRAIN)))).toBe(500);
   });
 
   test('come to an end if they all look like draining, and run again once data are deleted', () => {
     const node = withJobs();
-    ask(node, ...times(100, (i) => script(`${POP} local n = ${i} ${COPY}`, i)));
-    expect(usedBytes(node)).toBeLessThan(BYTES_MAX);
-    expect(ask(node, DRAIN)).toEqual([expect.stringMatching(/^-OOM /)]);
-    ask(node, 'DEL copy0 copy1 copy2');
-    expect([ask(node, DRAIN), node.machine.room.overdrawers]).toEqual([[':1'], []]);
+    const small = `${POP} return redis.call('SETRANGE', ARGV[1], 50000, 'x')`;
+    const replies = ask(node, ...times(1000, (i) => script(small, i)));
+    expect([replies.at(-1), usedBytes(node) < BYTES_MAX]).toEqual([expect.stringMatching(/^-OOM /), true]);
+    ask(node, 'DEL template');
+    expect(ask(node, script(small, 1000))).toEqual([':50001']);
   });
 });
 
 test('reads of consumer groups come to an end above the ceiling', () => {
   const node = leader(...LIMIT);
-  ask(node, ...copies(5), ['EVAL', "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end", '0']);
+  ask(node, ['EVAL', "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end", '0'], ...copies(5));
   ask(node, ...times(25, (i) => `XGROUP CREATE s g${i} 0`));
   const client = send(
     node,
@@ -316,6 +358,12 @@ describe('under maxmemory', () => {
       expect.stringMatching(ABOVE_CEILING),
       keys,
     ]);
+  });
+
+  test('such a cache evicts for all writes of a transaction', () => {
+    const node = ManualNode.leader(...LIMIT, '--maxmemory', '16mb', '--maxmemory-policy', 'allkeys-lru');
+    ask(node, ...times(7, (i) => make(`old${i}`)));
+    expect(ask(node, 'MULTI', ...times(4, (i) => make(`k${i}`)), 'EXEC')[5]).toBe('*4');
   });
 
   test('a full cache holds no ordinary write', () => {

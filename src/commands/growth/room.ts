@@ -5,21 +5,23 @@
 //
 // What must hold:
 // - A write is refused only as a retry, and only if it does not fit into the room that the leader saw.
-// - A write that is held or refused has changed nothing. So a transaction or script is judged only before its first
-//   write. All its writes are counted.
-// - Writes that may pass the ceiling, such as a script's later ones, share an *overdraft*, and cannot go on without end.
+// - A write that is held or refused has changed nothing. The writes of a script or transaction are judged by their *sum*,
+//   and undone if that does not fit (src/commands/undo.ts).
+// - Writes that may drain a queue pass the ceiling. They share an *overdraft*, and so cannot go on without end.
 // - Without a grant nothing is counted, and the part is empty.
 import { isCount, isRecord } from '../../base/checks.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { Args } from '../../resp/args.ts';
+import type { CommandDeclaration } from '../declaration.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
+import { isRefusedForMemory } from '../memory-shortage.ts';
 import { Gauge, type Growth, type Scene } from './gauge.ts';
-import { carriedBytes } from './sizes.ts';
+import { carriedBytes, elementsBytes, KEY_BYTES } from './sizes.ts';
 import { copyBytes } from './values.ts';
 
 /**
- * Scopes of an account besides the number of a cache's database. The overdraft has two stages. Once its room is used,
- * only scripts that may be draining a queue run; once its slack is used too, no script writes.
+ * Scopes of an account besides the number of a cache's database. The overdraft's slack is kept for small scripts that
+ * have removed something, so that a queue can be drained when others have used up its room.
  */
 export const [OVERDRAFT, CEILING, MAXMEMORY] = [-3, -2, -1];
 
@@ -32,8 +34,12 @@ const WORKING_BYTES_FREE = 64 * MiB;
  * writes cause. A full cache would hold its ordinary writes for them, and a long transaction would be refused.
  */
 const RARE_GROWTH_BYTES = 8 * KiB;
-/** Most scripts that are remembered for overdrawing, and the length to which their names are cut. */
-const [OVERDRAWERS_MAX, NAME_LENGTH_MAX] = [16, 64];
+/** Sum below which a script may use the overdraft's slack. */
+const DRAINING_BYTES_MAX = 256 * KiB;
+/** Sum up to which a write's key counts as new, which saves a lookup. */
+const ROUGH_SUM_BYTES_MAX = 64 * KiB;
+/** Factor by which a held sum asks for more, since its later writes are not known yet. */
+const WANTED_FACTOR = 1.5;
 /** Limit of a count, far above any room. Bounds may be so high that their sum would not be exact. */
 const SPENT_BYTES_MAX = 2 ** 50;
 
@@ -80,6 +86,31 @@ interface Write {
 
 export type Verdict = 'run' | 'hold' | 'above-ceiling' | 'above-maxmemory';
 
+/**
+ * Claim of a write in a script or transaction.
+ * data: must fit below every limit.
+ * overdraft: may pass them, since its script began by removing data, or has the flag `allow-oom`.
+ */
+export type Claim = 'data' | 'overdraft';
+
+/** Fields of CommandContext by which a sum is judged. */
+interface Summed extends Pick<Scene, 'db' | 'keyspace'> {
+  readonly args: Args;
+  readonly entryIndex: number;
+  readonly hasRecordWritten: boolean;
+  readonly undo: { readonly hasFinalWrites: boolean } | undefined;
+}
+
+/** Returns whether a lack of room can stop the write. Small writes that Redis allows above `maxmemory` always run. */
+export const isJudged = (spec: CommandDeclaration, { neededBytes }: Demand): boolean =>
+  isRefusedForMemory(spec, false) || (neededBytes >= LARGE_GROWTH_BYTES && spec.onlyMoves !== true);
+
+/** Returns the share of a write's first key in `carriedBytes`, if that key exists already. */
+function existingKeyBytes({ args, db }: Summed, { keys }: CommandDeclaration): number {
+  const exists = keys.first === 1 && db.findAhead(args.bytes, args.start(1), args.end(1)) !== 0;
+  return exists ? KEY_BYTES + elementsBytes(1, args.end(1) - args.start(0)) : 0;
+}
+
 const covers = ({ scope }: Account, db: number): boolean => scope < 0 || scope === db;
 
 function lacks({ scope, slackBytes }: Account, leftBytes: number, { neededBytes, madeBytes }: Demand): boolean {
@@ -98,7 +129,7 @@ interface State {
   readonly isSettled: boolean;
   readonly wantedIndex: number;
   readonly wantedBytes: number;
-  readonly overdrawers: readonly string[];
+  readonly answeredBytes: number;
 }
 
 const EMPTY: State = {
@@ -108,7 +139,7 @@ const EMPTY: State = {
   isSettled: false,
   wantedIndex: 0,
   wantedBytes: 0,
-  overdrawers: [],
+  answeredBytes: 0,
 };
 
 const isAccount = (value: unknown): value is Account =>
@@ -116,10 +147,8 @@ const isAccount = (value: unknown): value is Account =>
 
 const isState = (value: unknown): value is State =>
   isRecord(value) &&
-  ['grants', 'answeredIndex', 'wantedIndex', 'wantedBytes'].every((name) => isCount(value[name])) &&
+  ['grants', 'answeredIndex', 'wantedIndex', 'wantedBytes', 'answeredBytes'].every((name) => isCount(value[name])) &&
   typeof value['isSettled'] === 'boolean' &&
-  Array.isArray(value['overdrawers']) &&
-  value['overdrawers'].every((name) => typeof name === 'string') &&
   Array.isArray(value['accounts']) &&
   value['accounts'].every(isAccount);
 
@@ -135,8 +164,8 @@ export class Room implements MachinePart, State {
   wantedIndex = 0;
   /** Largest `neededBytes` of the writes that wait for that grant. */
   wantedBytes = 0;
-  /** Names of the scripts whose large writes have used up the overdraft's room. */
-  overdrawers: readonly string[] = [];
+  /** Last large `wantedBytes` for which the leader has made what room it could. */
+  answeredBytes = 0;
 
   // The other fields are no state: they last for one record at most.
   /** True while a client's command runs outside a transaction, and so may be held. */
@@ -144,6 +173,9 @@ export class Room implements MachinePart, State {
   isRetry = false;
   /** Set once the record is held or refused as a whole. */
   stop: Exclude<Verdict, 'run'> | undefined;
+  /** Memory that the running script or transaction has needed so far, and each account's count when it began. */
+  #sumBytes = 0;
+  readonly #spentBefore: number[] = [];
   /** Demand of the write that was measured last. */
   readonly #demand: WriteDemand = { neededBytes: 0, madeBytes: 0, rareBytes: 0 };
   #growthBytes = 0;
@@ -156,11 +188,6 @@ export class Room implements MachinePart, State {
 
   get isGrantOwed(): boolean {
     return this.wantedIndex > this.answeredIndex;
-  }
-
-  /** True if so much is spent that the room which is left says little about the real one. */
-  get isWorn(): boolean {
-    return this.accounts.some((account) => wearOf(account) > 1 / 2);
   }
 
   accountOf(scope: number): Account | undefined {
@@ -186,10 +213,11 @@ export class Room implements MachinePart, State {
       const formerBytes = this.accountOf(scope)?.spentBytes ?? spentBytes;
       return { scope, roomBytes, slackBytes, spentBytes: formerBytes - spentBytes };
     });
-    if (!this.#isOverdrawn) this.overdrawers = [];
     this.isSettled = answeredIndex !== 0;
     this.answeredIndex = Math.max(this.answeredIndex, answeredIndex);
-    if (!this.isGrantOwed) this.wantedBytes = 0;
+    if (this.isGrantOwed) return;
+    if (this.wantedBytes >= LARGE_GROWTH_BYTES) this.answeredBytes = this.wantedBytes;
+    this.wantedBytes = 0;
   }
 
   beginRecord(isRetry: boolean): void {
@@ -236,49 +264,98 @@ export class Room implements MachinePart, State {
     }
   }
 
-  /** Judges a demand of the present record. */
-  judge(demand: Demand, db: number): Verdict {
+  /** Judges a demand of the present record. `isSum`: it includes what the record has spent. */
+  judge(demand: Demand, db: number, isSum = false): Verdict {
     const { accounts } = this;
     let verdict: Verdict = 'run';
     for (let i = 0; i < accounts.length; i++) {
       const account = accounts[i]!;
-      if (!covers(account, db) || !lacks(account, account.roomBytes - account.spentBytes, demand)) continue;
-      if (this.isRetry && this.isSettled && lacks(account, account.roomBytes, demand))
+      if (!covers(account, db) || !lacks(account, this.#leftBytes(i, isSum), demand)) continue;
+      if (this.#mayRefuse && lacks(account, account.roomBytes, demand))
         return account.scope === CEILING ? 'above-ceiling' : 'above-maxmemory';
       verdict = 'hold';
     }
     return verdict;
   }
 
-  /** Judges a write that may pass the ceiling. `mayDrain`: it may be part of working off a queue. */
-  judgeOverdraft(mayDrain: boolean): Verdict {
-    const account = this.accountOf(OVERDRAFT);
-    if (account === undefined) return 'run';
-    if (account.roomBytes + (mayDrain ? account.slackBytes : 0) <= 0) return 'above-ceiling';
-    return wearOf(account) < 1 ? 'run' : 'hold';
+  /** Judges a demand that may pass the ceiling. */
+  judgeOverdraft(neededBytes: number, usesSlack: boolean, isSum = false): Verdict {
+    const i = this.accounts.findIndex(({ scope }) => scope === OVERDRAFT);
+    if (i < 0) return 'run';
+    const { roomBytes, slackBytes } = this.accounts[i]!;
+    const bytes = neededBytes - (usesSlack ? slackBytes : 0);
+    if (bytes <= this.#leftBytes(i, isSum)) return 'run';
+    return this.#mayRefuse && bytes > roomBytes ? 'above-ceiling' : 'hold';
   }
 
-  get #isOverdrawn(): boolean {
-    const account = this.accountOf(OVERDRAFT);
-    return account !== undefined && account.spentBytes >= account.roomBytes;
+  get #mayRefuse(): boolean {
+    return this.isRetry && this.isSettled;
   }
 
-  isOverdrawer(script: string): boolean {
-    return this.overdrawers.length > 0 && this.overdrawers.includes(script.slice(0, NAME_LENGTH_MAX));
+  #leftBytes(i: number, isSum: boolean): number {
+    const { roomBytes, spentBytes } = this.accounts[i]!;
+    return roomBytes - (isSum ? this.#spentBefore[i]! : spentBytes);
   }
 
-  /** Remembers a script if the large write that it has just made may have used up the overdraft's room. */
-  noteLargeWrite(script: string): void {
-    if (!this.#isOverdrawn || this.isOverdrawer(script)) return;
-    this.overdrawers = [script.slice(0, NAME_LENGTH_MAX), ...this.overdrawers].slice(0, OVERDRAWERS_MAX);
+  // --- Scripts and transactions
+
+  beginSum(): void {
+    const { accounts } = this;
+    this.#sumBytes = 0;
+    for (let i = 0; i < accounts.length; i++) this.#spentBefore[i] = accounts[i]!.spentBytes;
   }
 
-  /** Returns whether a large write, which cannot be held, would pass the ceiling. With `usesSlack` it gets that too. */
-  isTooLarge(neededBytes: number, usesSlack: boolean): boolean {
-    if (neededBytes < LARGE_GROWTH_BYTES) return false;
+  /** Takes back what was spent since `beginSum`. */
+  refundSum(): void {
+    for (const [i, account] of this.accounts.entries()) account.spentBytes = this.#spentBefore[i]!;
+  }
+
+  /** Adds a write to the sum, unless that stops the record. The caller then spends its growth. */
+  addToSum(context: Summed, spec: CommandDeclaration, demand: WriteDemand, claim: Claim): Verdict {
+    const isCounted = isJudged(spec, demand);
+    let bytes = isCounted ? demand.neededBytes - demand.rareBytes : 0;
+    // Every bound includes a new key, so a long loop over a few keys would be refused.
+    if (isCounted && this.#sumBytes >= ROUGH_SUM_BYTES_MAX)
+      bytes = Math.max(0, bytes - existingKeyBytes(context, spec));
+    // The journal's copies are working memory.
+    const copiedBytes = Math.max(0, context.keyspace.journal.priceBytes - WORKING_BYTES_FREE);
+    if (!isCounted && copiedBytes === 0) return 'run';
+    const next = { neededBytes: bytes + copiedBytes, madeBytes: demand.madeBytes };
+    const verdict = this.judgeRest(context, next, isRefusedForMemory(spec, false) ? claim : 'overdraft');
+    if (verdict === 'run') this.#sumBytes += bytes;
+    return verdict;
+  }
+
+  /** Judges the sum so far together with a further demand, and stops the record if they do not fit. */
+  judgeRest(context: Summed, next: Demand, claim: Claim): Verdict {
+    const neededBytes = this.#sumBytes + next.neededBytes;
+    let verdict = this.#judgeSum(context, { neededBytes, madeBytes: next.madeBytes }, claim);
+    if (verdict === 'run') return verdict;
+    const isLong = this.#sumBytes > 0 && context.undo?.hasFinalWrites !== true;
+    // The leader has evicted only for the writes up to the last stop, and may be able to make more room.
+    if (isLong && verdict === 'above-ceiling' && neededBytes >= LARGE_GROWTH_BYTES && neededBytes > this.answeredBytes)
+      verdict = 'hold';
+    this.stopRecord(verdict, context.entryIndex, isLong ? Math.ceil(WANTED_FACTOR * neededBytes) : neededBytes);
+    return verdict;
+  }
+
+  #judgeSum({ db, hasRecordWritten, undo }: Summed, sum: Demand, claim: Claim): Verdict {
+    if (undo?.hasFinalWrites === true) {
+      // The record cannot be held any more, so only its own writes count against it.
+      const { roomBytes = Infinity, slackBytes = 0 } = this.accountOf(CEILING) ?? {};
+      return sum.neededBytes > Math.max(0, roomBytes) + slackBytes ? 'above-ceiling' : 'run';
+    }
+    if (claim === 'data') return this.judge(sum, db.number, true);
+    return this.judgeOverdraft(sum.neededBytes, hasRecordWritten && sum.neededBytes < DRAINING_BYTES_MAX, true);
+  }
+
+  // --- Stops
+
+  /** Returns whether the writes of a step, which cannot be held, would pass the ceiling and its slack. */
+  isTooLarge(neededBytes: number): boolean {
     const account = this.accountOf(CEILING);
-    if (account === undefined) return false;
-    return neededBytes > account.roomBytes - account.spentBytes + (usesSlack ? account.slackBytes : 0);
+    if (account === undefined || neededBytes < LARGE_GROWTH_BYTES) return false;
+    return neededBytes > account.roomBytes - account.spentBytes + account.slackBytes;
   }
 
   /** Asks the leader to look again, and to make room for a write of this entry if it can. */
@@ -296,9 +373,9 @@ export class Room implements MachinePart, State {
   // --- MachinePart
 
   get #state(): State {
-    const { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers } = this;
+    const { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes } = this;
     const accounts = this.accounts.map((account) => ({ ...account }));
-    return { grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers };
+    return { grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes };
   }
 
   get digestText(): string {
@@ -319,8 +396,8 @@ export class Room implements MachinePart, State {
     this.#take(EMPTY);
   }
 
-  #take({ grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers }: State): void {
-    Object.assign(this, { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, overdrawers });
+  #take({ grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes }: State): void {
+    Object.assign(this, { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes });
     this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => ({
       scope,
       roomBytes,

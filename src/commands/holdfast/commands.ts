@@ -10,10 +10,12 @@ import { importSubcommands } from '../keys/importing.ts';
 import { PARTS_HELP, partSubcommands } from '../parts/commands.ts';
 import { pauseSubcommand } from '../pause/command.ts';
 import { family, type CommandFlag, type CommandSpec } from '../spec.ts';
+import { ATOMIC_HELP, atomicSubcommand } from './atomic.ts';
 import { healthReplyFields, MEMBERS_HELP, memberSubcommands, placementReplyFields } from './members.ts';
 import { snapshotSubcommands } from './snapshots.ts';
 
 const HELP = [
+  ...ATOMIC_HELP,
   ...MEMBERS_HELP,
   'IMPORTED',
   '    What follows in this transaction comes from a server that deletes expired',
@@ -193,6 +195,7 @@ export const holdfastCommand = (
         handler: status,
       }),
       ...memberSubcommands,
+      atomicSubcommand,
       effectSubcommand,
       ...importSubcommands,
       ...partSubcommands(types),

@@ -13,6 +13,7 @@ import { memoryUsage } from '../server/memory.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
 import type { CommandSpec, Handler } from '../spec.ts';
 import type { CommandTable } from '../table.ts';
+import { isUndoable } from '../undo.ts';
 import { padsString, priced, runPadding } from './call-prices.ts';
 
 /** Reads that reply the same on every node. */
@@ -93,6 +94,22 @@ const SAME_EVERYWHERE: ReadonlySet<string> = new Set([
 
 export const repliesAlikeEverywhere = (read: CommandSpec, fullName: string): boolean =>
   read.repliesAlike === true || SAME_EVERYWHERE.has(fullName);
+
+/** Returns why not every node can run a client's command and make its reply; undefined if all can. */
+export function whyNotAlike(spec: CommandSpec, fullName: string): string | undefined {
+  if (spec.group === 'memcached') return 'it is for clients of memcached-port';
+  switch (spec.class) {
+    case 'write':
+      return spec.flags.includes('admin') || spec.forLog !== undefined ? 'it is for operators' : undefined;
+    case 'read':
+      // Outside scripts, a cursor follows the layout of a node's own tables.
+      return repliesAlikeEverywhere(spec, fullName) && !spec.name.endsWith('scan')
+        ? undefined
+        : 'its reply depends on the node';
+    case 'session':
+      return 'it depends on the connection or the node';
+  }
+}
 
 /** Replies the same moment to all calls of a script, as Redis does. */
 function time(context: CommandContext): void {
@@ -179,6 +196,8 @@ export interface Callable {
   readonly pricedHandler: Handler;
   readonly mayWrite: boolean;
   readonly needsMemory: boolean;
+  /** False for a command that makes the script's writes so far final. */
+  readonly isUndoable: boolean;
   /** Old behaviour under which scripts may not call the command. */
   readonly refusedBy: OldName | undefined;
 }
@@ -203,6 +222,7 @@ export class CallableCommands {
       pricedHandler: priced(spec, handler, mayWrite),
       mayWrite,
       needsMemory: flags.includes('denyoom'),
+      isUndoable: Object.hasOwn(IN_PLACE, this.#table.fullName(spec)) || !mayWrite || isUndoable(spec),
       refusedBy: refusedByOf(this.#table.fullName(spec)),
     };
     this.#callable.set(spec, callable);

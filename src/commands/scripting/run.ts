@@ -21,6 +21,13 @@ export class ScriptRun extends LuaState {
   protocol: 2 | 3 = 2;
   /** Calls of commands that may write, whatever their results. The running call is included. */
   writes = 0;
+  /** True once the script has a level of its own, in which its writes can be undone (src/commands/undo.ts). */
+  hasLevel = false;
+  hasPublished = false;
+  /** The first write needed no memory, so the script may be draining a queue. */
+  mayDrain = false;
+  /** `Journal.priceBytes` up to which the script has paid. */
+  paidBytes = 0;
   /** A call was made at which a try stops. */
   needsLog = false;
   /** The last call returned an error. */

@@ -15,7 +15,10 @@ export interface CallStats {
   countError(text: string): void;
 }
 
-/** Thrown through the script at the first call that needs the log. It is no error of Lua, so pcall lets it pass. */
+/**
+ * Thrown through a try at the first call that needs the log, and through a script that lacks room. It is no error of Lua,
+ * so pcall lets it pass.
+ */
 export const TRY_STOPPED = new Error('the try of a script has stopped');
 
 /** Keeps the counts of a try until it is answered: one that stops runs again in the log, and is counted there. */

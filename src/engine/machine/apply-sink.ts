@@ -16,7 +16,7 @@ export interface ApplySink extends WaitingSink {
   waits(record: RecordView, timeoutMs: number): void;
   /** Replaces `begin` and `end` for a record that a pause holds back (held-records.ts). */
   held?(record: RecordView): void;
-  /** Replaces `end`, even without a writer, for a record that is held back for lack of room. Nothing was written. */
+  /** Replaces `end`, even without a writer, for a record that is held back for lack of room. The writer has no part of a reply. */
   lacksRoom?(record: RecordView): void;
   /** Returns the error for a write that does not fit below the memory ceiling. */
   ceilingError?(): string;
@@ -24,6 +24,8 @@ export interface ApplySink extends WaitingSink {
   countedEmpty?(node: number): void;
   /** Returns the session whose record runs, for session commands inside EXEC. */
   session(): SessionApi | undefined;
+  /** See SessionApi.saveForExec. */
+  saveSession?(): (() => void) | undefined;
   server(): ServerApi | undefined;
 }
 

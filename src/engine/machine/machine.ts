@@ -37,9 +37,9 @@ import { CLUSTER_PAUSE, ClusterPause } from '../../commands/pause/cluster-pause.
 import { KeptPops } from '../../commands/pops/kept-pops.ts';
 import { RECORD_CLOCK, RecordClock } from '../../commands/record-clock.ts';
 import { Scripting } from '../../commands/scripting/state.ts';
-import type { CommandSpec } from '../../commands/spec.ts';
 import { Stamps } from '../../commands/stamps.ts';
 import type { CommandTable } from '../../commands/table.ts';
+import { Undo } from '../../commands/undo.ts';
 import { type Old, oldAt } from '../../old/old.ts';
 import { Args } from '../../resp/args.ts';
 import { parseRequestInto } from '../../resp/multibulk.ts';
@@ -57,7 +57,7 @@ import { adoptParts, loadParts, saveParts, stateDigest, VersionPart } from './pa
 import { applyPops } from './pop-records.ts';
 import { isWholeWrite, refuseWhole, roleRefusal } from './read-only.ts';
 import { type Origin, RecordKind, RecordView } from './record-codec.ts';
-import { admitsRecord, applyGrant, verdictOn } from './room-records.ts';
+import { applyGrant, takesRoom } from './room-records.ts';
 import { Transactions } from './transactions.ts';
 import { Waiters, waitingLimits } from './waiters.ts';
 import { Watches } from './watches.ts';
@@ -111,6 +111,7 @@ export class Machine implements MachineHost {
   readonly definitions = new Definitions(this.stamps);
   readonly pause: ClusterPause = new ClusterPause(this, () => this.waiters.recheckAll());
   readonly room = new Room();
+  readonly undo = new Undo(this.room);
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
   readonly slots = NO_RULES.slots;
@@ -482,6 +483,7 @@ export class Machine implements MachineHost {
     context.onCut = this.onCut;
     this.listener?.watch(context.keyspace);
     context.old = this.old;
+    context.undo = this.old.failedScriptsKeepWrites ? undefined : this.undo;
     const { ids, role, room, slots } = this;
     this.#sink = sink;
     // Leaders up to 1eb260c could write an entry that claims one record more than it has: it ends with its bytes.
@@ -523,6 +525,7 @@ export class Machine implements MachineHost {
             cause: thrown,
           });
         // The error depends only on record and state, like everything in apply: it must not end every node in turn.
+        this.undo.abandon(context, 0);
         this.#report.handlerThrew(`record of kind ${record.kind}`, index, thrown);
         context.reply.error('ERR internal error; it is the same on every node and has been logged');
       }
@@ -630,7 +633,7 @@ export class Machine implements MachineHost {
 
   /**
    * Runs the command in #args. `sink` is given inside EXEC, on the client's node only: reads and session commands run
-   * there too. In a record with an id, reads run on every node, like writes.
+   * there too. In a record with an id, and in an atomic one, reads run on every node, like writes.
    */
   #runCommand(context: CommandContext, index: number, sink: ApplySink | undefined): void {
     const args = this.#args;
@@ -653,8 +656,8 @@ export class Machine implements MachineHost {
       context.reply.error(error);
       return;
     }
-    if (this.room.isLimited && spec.class === 'write' && !this.#takesRoom(context, spec)) return;
-    const isEverywhere = spec.class === 'write' || this.#record.hasId;
+    if (this.room.isLimited && spec.class === 'write' && !takesRoom(context, spec, this.#sink)) return;
+    const isEverywhere = spec.class === 'write' || this.#record.hasId || this.undo.isAtomic;
     if (isEverywhere) {
       if (spec.class === 'write') this.commandsApplied++;
     } else {
@@ -669,11 +672,15 @@ export class Machine implements MachineHost {
     }
     context.keyspace.relieve();
     this.listener?.starts(context);
+    const { depth } = this.undo;
     try {
       spec.handler(context);
     } catch (thrown) {
       // A command that changes no state may lack memory on this node alone: only its client gets an error.
       if (isEverywhere ? isLocalFault(thrown) : thrown instanceof LocalFault) throw thrown;
+      // The changes of a call that has thrown are undone too, so listeners must have them before.
+      if (this.undo.depth > depth) this.listener?.ran(context);
+      this.undo.abandon(context, depth);
       this.#report.handlerThrew(spec.name, index, thrown);
       context.reply.error(`ERR internal error in '${spec.name}'; it is the same on every node and has been logged`);
       if (!isEverywhere) sink?.session()?.closeAfterReply();
@@ -686,16 +693,6 @@ export class Machine implements MachineHost {
         context.touch = true;
       }
     }
-  }
-
-  /** Counts the growth of the write in #args. Returns false if it is held or refused instead. */
-  #takesRoom(context: CommandContext, spec: CommandSpec): boolean {
-    const { room } = this;
-    const demand = room.measure(spec, context, this.#args, true);
-    const verdict = room.mayHold ? verdictOn(spec, demand, room, context.db.number) : 'run';
-    if (!admitsRecord(context, this.#record, room, verdict, demand, this.#sink)) return false;
-    room.spend(context.db.number);
-    return true;
   }
 
   /**

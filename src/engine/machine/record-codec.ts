@@ -8,7 +8,8 @@
 //   5     1   RESP protocol of the client, 2 or 3; bit 7, from machine version 5 on: the record has an id;
 //             bit 6, from version 6 on: bit 14 of the user's number, set only for another shard or a snapshotter;
 //             bit 5, from version 11 on: memory was short because the segments were full;
-//             bit 4, from version 18 on: the record was held for lack of room, and this is its retry
+//             bit 4, from version 18 on: the record was held for lack of room, and this is its retry;
+//             bit 3, from version 18 on: the first error undoes this exec (HOLDFAST ATOMIC EXEC)
 //   6     2   database number
 //   8     2   origin: raft id of the node whose client sent the record; at most MEMBER_ID_MAX
 //  10     2   from machine version 3 on:
@@ -57,7 +58,7 @@ import { readUint32, readUint53, writeUint32, writeUint53 } from '../../base/uin
 
 export const NO_WATCH = Number.MAX_SAFE_INTEGER;
 /** Flags in a record's protocol byte. */
-const [SEGMENTS_FULL, RETRY] = [0x20, 0x10];
+const [SEGMENTS_FULL, RETRY, ATOMIC] = [0x20, 0x10, 0x08];
 /** From machine version 11 on: the EXEC is judged by the watch that its last try has left (watches.ts). */
 export const HELD_WATCH = NO_WATCH - 1;
 
@@ -135,6 +136,8 @@ export class RecordView {
   isShortOfReplicas = false;
   /** True if the leader has measured the room since this write was held (src/commands/growth/room.ts). */
   isRetry = false;
+  /** True for a record of HOLDFAST ATOMIC EXEC. */
+  isAtomic = false;
   /** Number of the client's user. */
   user = 0;
   /** True when clients that wait for this record's keys get an error: serving them ended the nodes. */
@@ -172,6 +175,7 @@ export class RecordView {
     this.areSegmentsFull = (bytes[start + 5]! & SEGMENTS_FULL) !== 0;
     this.isShortOfReplicas = (bytes[start + 10]! & 2) !== 0;
     this.isRetry = (bytes[start + 5]! & RETRY) !== 0;
+    this.isAtomic = (bytes[start + 5]! & ATOMIC) !== 0;
     this.user = userAt(bytes, start);
     this.boot = readUint32(bytes, start + 12);
     this.session = readUint32(bytes, start + 16);
@@ -390,6 +394,11 @@ export class RecordBuilder {
   /** Makes the open record a retry. */
   setRetry(): void {
     this.bytes[this.#recordStart + 5]! |= RETRY;
+  }
+
+  /** Makes the open record an atomic EXEC. */
+  setAtomic(): void {
+    this.bytes[this.#recordStart + 5]! |= ATOMIC;
   }
 
   /** Gives the open record the id source[start, end), before any of its payload. */

@@ -8,14 +8,13 @@ import {
   type Account,
   type Demand,
   type Grant,
-  LARGE_GROWTH_BYTES,
+  isJudged,
   type Room,
   type Verdict,
 } from '../../commands/growth/room.ts';
 import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { ApplySink } from './apply-sink.ts';
-import { refuseWhole } from './read-only.ts';
 import { PayloadReader, type RecordBuilder, type RecordView } from './record-codec.ts';
 
 export function putGrant(builder: RecordBuilder, { basis, answeredIndex, accounts }: Grant): void {
@@ -42,27 +41,34 @@ export function applyGrant(context: CommandContext, record: RecordView, room: Ro
 }
 
 /** Judges a client's command. One that Redis allows above `maxmemory`, as XREADGROUP, gets the overdraft. */
-export function verdictOn(spec: CommandSpec, demand: Demand, room: Room, db: number): Verdict {
+function verdictOn(spec: CommandSpec, demand: Demand, room: Room, db: number): Verdict {
   const verdict = demand.neededBytes === 0 ? 'run' : room.judge(demand, db);
   if (verdict === 'run' || isRefusedForMemory(spec, false)) return verdict;
-  return demand.neededBytes < LARGE_GROWTH_BYTES || spec.onlyMoves === true ? 'run' : room.judgeOverdraft(false);
+  return isJudged(spec, demand) ? room.judgeOverdraft(demand.neededBytes, false) : 'run';
 }
 
+/** Returns the error of a refusal. Its text may differ between nodes, since HOLDFAST ONCE does not remember it. */
+export const roomError = (verdict: Verdict | undefined, sink: ApplySink): string =>
+  (verdict === 'above-ceiling' ? sink.ceilingError?.() : undefined) ?? Errors.oom;
+
 /**
- * Returns whether a client's record may run. Otherwise it is held, or has got its error. The text of that error may
- * differ between nodes, since HOLDFAST ONCE does not remember it.
+ * Counts the growth of the write in `context.args`. Returns false if its record is held or refused instead. A refused
+ * command has then got its error; a transaction is yet to be undone.
  */
-export function admitsRecord(
-  context: CommandContext,
-  record: RecordView,
-  room: Room,
-  verdict: Verdict,
-  demand: Demand,
-  sink: ApplySink,
-): boolean {
-  if (verdict === 'run') return true;
-  room.stopRecord(verdict, context.entryIndex, demand.neededBytes);
-  if (verdict !== 'hold')
-    refuseWhole(context, record, (verdict === 'above-ceiling' ? sink.ceilingError?.() : undefined) ?? Errors.oom);
-  return false;
+export function takesRoom(context: CommandContext, spec: CommandSpec, sink: ApplySink): boolean {
+  const room = context.room!;
+  const db = context.db.number;
+  const demand = room.measure(spec, context, context.args, true);
+  if (context.undo !== undefined && context.undo.depth > 0) {
+    if (room.addToSum(context, spec, demand, 'data') !== 'run') return false;
+  } else if (room.mayHold) {
+    const verdict = verdictOn(spec, demand, room, db);
+    if (verdict !== 'run') {
+      room.stopRecord(verdict, context.entryIndex, demand.neededBytes);
+      if (verdict !== 'hold') context.reply.error(roomError(verdict, sink));
+      return false;
+    }
+  }
+  room.spend(db);
+  return true;
 }

@@ -1,7 +1,9 @@
 // Applies the records that hold several commands: a client's EXEC, and a node's own step (src/server/links/steps.ts).
 //
-// What must hold: a record that lacks room is stopped before anything of it has happened, also before its watched keys
-// are judged, or a step's guard has counted it.
+// What must hold:
+// - A step that lacks room is stopped before its guard has counted it.
+// - An EXEC that a budget or the room stops, and an atomic one with an error, is undone and has that error as its only
+//   reply. A held one has none. If one of its commands cannot be undone, the error says so.
 import { assert } from '../../base/assert.ts';
 import { keyId } from '../../base/key-id.ts';
 import { RECORD_BYTES_MAX } from '../../base/limits.ts';
@@ -9,17 +11,21 @@ import { scopeOf } from '../../commands/acl/denials.ts';
 import type { CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Demand, Room } from '../../commands/growth/room.ts';
+import { CANNOT_BE_UNDONE, notAtomicError } from '../../commands/holdfast/atomic.ts';
 import { keyFlagsIn, pushKeyPositions } from '../../commands/key-positions.ts';
 import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { CommandTable } from '../../commands/table.ts';
+import { makesFinal, type Undo } from '../../commands/undo.ts';
 import type { Args } from '../../resp/args.ts';
+import { ErrorTrap } from '../../resp/error-trap.ts';
 import { parseMultibulk } from '../../resp/multibulk.ts';
 import { FirstError } from '../../resp/null-reply.ts';
 import type { ApplySink } from './apply-sink.ts';
 import { stepFailed } from './own-records.ts';
+import { wholeError } from './read-only.ts';
 import { commandsAt, PayloadReader, type RecordView } from './record-codec.ts';
-import { admitsRecord } from './room-records.ts';
+import { roomError } from './room-records.ts';
 import type { Watches } from './watches.ts';
 
 /** No limit: the gateway checked the count before the command was logged. */
@@ -54,9 +60,10 @@ export class Transactions {
   readonly #machine: Host;
   readonly #args: Args;
   readonly #run: RunCommand;
-  /** Demand of the record that was measured last, and whether it has scripts that may write. */
+  /** Demand of the record that was measured last. */
   readonly #demand: Demand = { neededBytes: 0, madeBytes: 0 };
-  #hasScripts = false;
+  /** Takes back what the running EXEC has done to its client's session. */
+  #restoreSession: (() => void) | undefined;
   /** While a record is measured: the largest write to each key, and the keys whose values it has freed. */
   readonly #made = new Map<string, number>();
   readonly #freed = new Set<string>();
@@ -68,8 +75,7 @@ export class Transactions {
   }
 
   applyExec(context: CommandContext, record: RecordView, sink: ApplySink, isFromHere: boolean): void {
-    const { room, watches } = this.#machine;
-    if (room.isLimited && !this.#admitsExec(context, record, sink)) return;
+    const { watches } = this.#machine;
     const reader = new PayloadReader(record.bytes, record.payload, record.end);
     const watchedAt = reader.uint53();
     const watched = reader.uint32();
@@ -79,13 +85,67 @@ export class Transactions {
       return;
     }
     context.db = context.keyspace.database(record.db);
-    context.reply.array(commands);
-    let at = reader.position;
-    for (let i = 0; i < commands; i++) {
-      at = this.#takeQueued(context, record, at);
-      this.#run(context, isFromHere ? sink : undefined);
+    const { reply, undo } = context;
+    if (undo === undefined) {
+      reply.array(commands);
+      for (let at = reader.position; at < record.end;) {
+        at = this.#takeQueued(context, record, at);
+        this.#run(context, isFromHere ? sink : undefined);
+      }
+      return;
     }
-    assert(at === record.end, () => `an EXEC in entry ${context.entryIndex} has bytes after its commands`);
+    const rewind = reply.rewinder?.();
+    reply.array(commands);
+    undo.begin(context, record.isAtomic);
+    let error: string | undefined;
+    try {
+      error = this.#runQueue(context, record, reader.position, isFromHere && !record.isAtomic ? sink : undefined);
+    } finally {
+      context.reply = reply;
+    }
+    if (error === undefined && !undo.isStopped) undo.commit(context);
+    else {
+      rewind?.();
+      this.#abort(context, record, undo, error, sink);
+    }
+    this.#restoreSession = undefined;
+  }
+
+  /** Runs the commands from `first` on, until the record is stopped. Returns the first error of an atomic EXEC. */
+  #runQueue(context: CommandContext, record: RecordView, first: number, sink?: ApplySink): string | undefined {
+    const { table } = this.#machine;
+    const undo = context.undo!;
+    const trap = record.isAtomic ? (context.reply = new ErrorTrap(context.reply, record.protocol)) : undefined;
+    this.#restoreSession = undefined;
+    for (let at = first, number = 1; at < record.end && !undo.isStopped; number++) {
+      const start = at;
+      at = this.#takeQueued(context, record, at);
+      const spec = table.lookup(this.#args);
+      if (spec?.class !== 'write') this.#restoreSession ??= sink?.saveSession?.();
+      if (spec === undefined || !makesFinal(spec, this.#args)) this.#run(context, sink);
+      else if (trap !== undefined) trap.error(notAtomicError(table.fullName(spec), CANNOT_BE_UNDONE));
+      else if (undo.hasFinalWrites || this.#admitsRest(context, record, start)) {
+        undo.makeFinal(context, table.fullName(spec));
+        this.#run(context, sink);
+        undo.makeFinal(context, table.fullName(spec));
+      }
+      if (trap?.text !== undefined)
+        return `${trap.text} (command ${number} of the transaction, whose writes were undone)`;
+    }
+    return undefined;
+  }
+
+  #abort(context: CommandContext, record: RecordView, undo: Undo, error: string | undefined, sink: ApplySink): void {
+    const { stop } = this.#machine.room;
+    // HOLDFAST ONCE remembers the error of a record that has changed something, so that must be alike on all nodes.
+    const refusal = undo.hasFinalWrites ? Errors.oom : roomError(stop, sink);
+    const reason = stop === undefined ? (undo.cut ?? error!).replace(/^ERR /, '') : refusal;
+    const fate = undo.rollBack(context, reason);
+    this.#restoreSession?.();
+    if (typeof fate === 'object') return context.reply.error(`ERR Transaction stopped: ${reason} ${fate.stay}`);
+    context.hasScriptWritten = false;
+    if (stop === 'hold') return;
+    context.reply.error(stop === undefined && error !== undefined ? error : wholeError(record, reason));
   }
 
   /** Runs a guard and the commands behind it, up to the first that fails. Replies only that error, or OK. */
@@ -110,16 +170,13 @@ export class Transactions {
     else reply.ok();
   }
 
-  #admitsExec(context: CommandContext, record: RecordView, sink: ApplySink): boolean {
+  /** Judges the commands from `start` on by an estimate, while the transaction can still be held. */
+  #admitsRest(context: CommandContext, record: RecordView, start: number): boolean {
     const { room } = this.#machine;
-    const demand = this.#measure(context, record, 'exec');
-    let verdict = demand.neededBytes > 0 ? room.judge(demand, context.db.number) : 'run';
-    // A script's demand shows only when the transaction can no longer be held, so the room must be well known by then.
-    if (verdict === 'run' && this.#hasScripts) {
-      const isVague = room.isWorn && !record.isRetry && !record.isShortOfMemory;
-      if (isVague || room.judgeOverdraft(true) === 'hold') verdict = 'hold';
-    }
-    return admitsRecord(context, record, room, verdict, demand, sink);
+    if (!room.isLimited) return true;
+    const demand = this.#measure(context, record, 'exec', start);
+    this.#takeQueued(context, record, start);
+    return demand.neededBytes === 0 || room.judgeRest(context, demand, 'data') === 'run';
   }
 
   /**
@@ -128,7 +185,9 @@ export class Transactions {
    */
   #admitsStep(context: CommandContext, record: RecordView): boolean {
     const { room } = this.#machine;
-    const fits = (mode: Mode): boolean => !room.isTooLarge(this.#measure(context, record, mode).neededBytes, true);
+    const start = commandsAt(record.kind, record.bytes, record.payload, record.end);
+    const fits = (mode: Mode): boolean => !room.isTooLarge(this.#measure(context, record, mode, start).neededBytes);
+    context.db = context.keyspace.database(record.db);
     context.isImported = true;
     const isAdmitted = fits('step') || fits('freeing-step');
     context.isImported = false;
@@ -137,21 +196,19 @@ export class Transactions {
   }
 
   /**
-   * Estimates the peak of a record's demand from the state before it. Of several large writes to one key only the
+   * Estimates the peak demand of the commands from `start` on, by the present state. Of several large writes to one key only the
    * largest counts, since each is measured as if the others had not made the key.
    */
-  #measure(context: CommandContext, record: RecordView, mode: Mode): Demand {
+  #measure(context: CommandContext, record: RecordView, mode: Mode, start: number): Demand {
     const { room, table } = this.#machine;
     const args = this.#args;
     const peak = this.#demand;
     let totalBytes = (peak.neededBytes = peak.madeBytes = 0);
-    this.#hasScripts = false;
-    context.db = context.keyspace.database(record.db);
-    for (let at = commandsAt(record.kind, record.bytes, record.payload, record.end); at < record.end;) {
+    const { db } = context;
+    for (let at = start; at < record.end;) {
       at = this.#takeQueued(context, record, at);
       const spec = table.lookup(args);
       if (spec?.class !== 'write' || table.argumentsError(spec, args) !== undefined) continue;
-      this.#hasScripts ||= spec.group === 'scripting';
       if (isRefusedForMemory(spec, false)) {
         const { neededBytes, madeBytes, rareBytes } = room.measure(spec, context, args, true);
         // The standby's link has judged what a step carries, by its length.
@@ -168,7 +225,7 @@ export class Transactions {
     }
     if (this.#made.size > 0) this.#made.clear();
     if (this.#freed.size > 0) this.#freed.clear();
-    context.db = context.keyspace.database(record.db);
+    context.db = db;
     return peak;
   }
 

@@ -255,7 +255,11 @@ export class Waiters implements KeyChanges, Iterable<Waiter>, MachinePart {
   changed(db: number, key: Handle): void {
     if (!isWaitedFor(this.#keyspace!.type(key))) return;
     const text = this.#keyspace!.keyText(key);
-    if (this.#byKey.get(db)?.has(text) === true) this.#ready.add(keyId(db, text));
+    if (this.#byKey.get(db)?.has(text) !== true) return;
+    const { journal } = this.#keyspace!;
+    const id = keyId(db, text);
+    if (journal.isOpen && !this.#ready.has(id)) journal.onUndo(() => this.#ready.delete(id));
+    this.#ready.add(id);
   }
 
   removed(db: number, key: Handle): void {

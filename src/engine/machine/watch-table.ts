@@ -5,6 +5,7 @@
 //   Where the table cannot tell, the watch is `unknown`. A watch never leaves these two states.
 // - A key's expiry, eviction or flush is a change if the key existed, and SWAPDB if it exists before or after. A key
 //   exists until log time passes its deadline. The closing of a key's slot is a change too: another shard may write it.
+// - A write that is undone is no change.
 // - The state of a watch depends only on its keys and on the log, never on other watches.
 // - The keyspace reports changes to the table only while some watch is `unchanged`.
 import { must } from '../../base/assert.ts';
@@ -44,6 +45,8 @@ interface Link extends WatchedName {
 interface OpenWatch {
   readonly names: Link[];
   state: WatchState;
+  /** True while a change of one of its keys may still be undone. */
+  isTouched: boolean;
   readonly ended: (() => void) | undefined;
 }
 
@@ -85,7 +88,7 @@ export class WatchTable implements KeyChanges {
 
   /** Begins a watch without keys. `ended` is called once, when it is no longer `unchanged`. */
   open(ended?: () => void): Watch {
-    const watch: OpenWatch = { names: [], state: 'unchanged', ended };
+    const watch: OpenWatch = { names: [], state: 'unchanged', isTouched: false, ended };
     if (this.#open.add(watch).size === 1) {
       this.#installs = this.#keyspace.hidden.installs;
       this.#keyspace.listen(this, true);
@@ -166,7 +169,16 @@ export class WatchTable implements KeyChanges {
     for (let link: Link | undefined = first; link !== undefined; link = link.next)
       if (link.db === db && (link.existed || !isRemoved) && Buffer.compare(link.key, key) === 0)
         touched.push(link.watch);
-    for (const watch of touched) this.#end(watch, 'changed');
+    for (const watch of touched) this.#endOnceFinal(watch);
+  }
+
+  #endOnceFinal(watch: OpenWatch): void {
+    const { journal } = this.#keyspace;
+    if (!journal.isOpen) return this.#end(watch, 'changed');
+    if (watch.isTouched) return;
+    watch.isTouched = true;
+    journal.onUndo(() => (watch.isTouched = false));
+    journal.onCommit(() => this.#end(watch, 'changed'));
   }
 
   // --- KeyChanges

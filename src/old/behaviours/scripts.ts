@@ -49,6 +49,10 @@ export const OF_SCRIPTS = {
     last: 10,
     was: "A script's ZSCAN of a large sorted set replies all members at once, sorted by their bytes.",
   },
+  failedScriptsKeepWrites: {
+    last: 17,
+    was: 'A script that fails keeps its writes so far, and a transaction goes on after a budget has cut one of its commands.',
+  },
 
   // Budgets of scripts.
   roughLuaPrices: {

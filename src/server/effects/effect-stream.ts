@@ -4,6 +4,8 @@
 // What must hold:
 // - Nothing here influences the state. A listener that throws is notified of that, and neither apply nor the others
 //   notice.
+// - A listener gets each write at once, while the keys are as that write has left them. It shows nothing of a write that
+//   may still be undone.
 // - Without listeners the keyspace reports no changes, and handlers state nothing.
 import { LocalFault } from '../../base/assert.ts';
 import type { ApplyListener, CommandContext } from '../../commands/context.ts';
@@ -20,9 +22,23 @@ export interface EffectListener {
   readonly commandBytesMax: number;
   /** Takes the effects of a write that has changed something. They are valid only during the call. */
   onEffects(effects: Effects, context: CommandContext): void;
+  /**
+   * Called before effects that may be undone. Returns a function that takes back all that the listener gets from now on.
+   * A listener that holds its output by the journal itself returns nothing.
+   */
+  save(): (() => void) | undefined;
   recordEnded?(): void;
   /** Reports that it has missed effects. */
   failed(thrown: unknown): void;
+}
+
+function guardedFor<Result>(listener: EffectListener, run: () => Result): Result | undefined {
+  try {
+    return run();
+  } catch (thrown) {
+    listener.failed(thrown);
+    return undefined;
+  }
 }
 
 export class EffectStream implements ApplyListener {
@@ -32,6 +48,8 @@ export class EffectStream implements ApplyListener {
   #listeners: readonly EffectListener[] = [];
   #changeListener: KeyChanges | undefined;
   #lapMs = 0;
+  /** `Journal.epoch` at the listeners' last `save`. */
+  #savedEpoch = -1;
   effects: Effects | undefined;
   /** Time that this node took to apply the last record; measured only while another cluster listens. */
   recordMs = 0;
@@ -59,6 +77,7 @@ export class EffectStream implements ApplyListener {
   #listenTo(keyspace: Keyspace | undefined): void {
     if (keyspace !== this.effects?.keyspace) {
       if (this.#changeListener !== undefined) this.effects?.keyspace.listen(this.#changeListener, false);
+      this.#savedEpoch = -1;
       this.effects = keyspace && new Effects(keyspace, this.#machine(), this.#failAll);
       this.#changeListener = this.effects && new GuardedChanges(this.effects.keys, this.#failAll);
       if (this.#changeListener !== undefined) keyspace?.listen(this.#changeListener, true);
@@ -73,6 +92,17 @@ export class EffectStream implements ApplyListener {
     if (thrown instanceof LocalFault) throw thrown;
     for (const listener of this.#listeners) listener.failed(thrown);
   };
+
+  /** Must be called before a listener gets anything that an undo would have to take back. */
+  prepareUndo(): void {
+    const journal = this.effects?.keyspace.journal;
+    if (journal?.isOpen !== true || journal.epoch === this.#savedEpoch) return;
+    this.#savedEpoch = journal.epoch;
+    for (const listener of this.#listeners) {
+      const takeBack = guardedFor(listener, () => listener.save());
+      if (takeBack !== undefined) journal.onUndo(() => guardedFor(listener, takeBack));
+    }
+  }
 
   // --- ApplyListener
 
@@ -93,6 +123,7 @@ export class EffectStream implements ApplyListener {
       effects.clear();
       return this.#failAll(thrown);
     }
+    this.prepareUndo();
     const listeners = this.#listeners;
     for (let i = 0; i < listeners.length; i++) {
       try {

@@ -58,8 +58,14 @@ export function writeHoldfastMetrics(text: MetricsText, source: MetricsSource): 
   text.one(
     'holdfast_cut_records_total',
     'counter',
-    'Scripts and transactions that a budget has cut after a write',
+    'Commands, scripts and transactions that were stopped after a write that stays',
     stats.events.cutRecords,
+  );
+  text.one(
+    'holdfast_undone_scripts_total',
+    'counter',
+    'Scripts and transactions whose writes were undone',
+    stats.events.undoneScripts,
   );
   text.one(
     'holdfast_unlogged_writes_total',

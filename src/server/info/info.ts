@@ -264,6 +264,7 @@ function statsSection({ stats, threads }: InfoSource): InfoField[] {
     ['evicted_clients', stats.evictedClients],
     ['evicted_scripts', stats.evictedScripts],
     ['cut_records', stats.events.cutRecords],
+    ['undone_scripts', events.undoneScripts],
     ['unlogged_writes', events.unloggedWrites],
     ['stopped_tries', events.stoppedTries],
     ['missed_catch_ups', events.missedCatchUps],

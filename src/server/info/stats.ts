@@ -72,8 +72,10 @@ export class EventCounts {
   gapCloses = 0;
   /** Times that PUBLISH stopped waiting for a member. */
   publishTimeouts = 0;
-  /** Records that a budget has cut after a write, whichever node their client is on. */
+  /** Records that have stayed half done, whichever node their client is on. */
   cutRecords = 0;
+  /** Scripts and transactions whose writes were undone, likewise. */
+  undoneScripts = 0;
   readonly slow = new SlowCalls();
   /** Refusals by their reason in ACL LOG. */
   readonly denied = { auth: 0, command: 0, key: 0, channel: 0, database: 0 };

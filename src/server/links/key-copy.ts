@@ -123,6 +123,17 @@ export class KeyCopy implements StreamReader {
     if (!this.takes(0)) this.close();
   }
 
+  save(): () => void {
+    const [pages, open, length] = [this.#pages.length, this.#open, this.#open.length];
+    const counts = [this.#openBytes, this.#openChangeBytes, this.#openWorkMs, this.#changeBytes] as const;
+    return () => {
+      for (const page of this.#pages.splice(pages)) if ('parts' in page) page.parts.close();
+      open.length = length;
+      this.#open = open;
+      [this.#openBytes, this.#openChangeBytes, this.#openWorkMs, this.#changeBytes] = counts;
+    };
+  }
+
   takes(bytes: number): boolean {
     return this.#changeBytes + bytes <= WAITING_BYTES_MAX;
   }

@@ -21,7 +21,7 @@ export interface KeyEventsHost {
   classes(): number;
   /** Returns whether another shard has the key. That shard reports its changes. */
   isForeign(key: string): boolean;
-  /** Publishes to the subscribers of this node, or of all nodes. */
+  /** Publishes to the subscribers of this node, or of all nodes, once the writes so far are final. */
   publish(channel: Uint8Array, message: Uint8Array, everywhere: boolean): void;
   /** Called when a change could not be noted. */
   failed(thrown: unknown): void;
@@ -65,6 +65,11 @@ export class KeyEvents implements EffectListener {
     if (isWanted === this.#stream.has(this)) return;
     if (isWanted) this.#stream.add(this, keyspace);
     else this.#stream.remove(this);
+  }
+
+  /** The host holds notifications back. A needless invalidation does no harm. */
+  save(): undefined {
+    return undefined;
   }
 
   failed(thrown: unknown): void {

@@ -1,7 +1,8 @@
 // Reports each change of a key in a log, with a command that has the same effect: for people who ask what happened to
 // their data.
 //
-// What must hold: nothing here influences the state. A reported change is valid only until the next one.
+// What must hold: nothing here influences the state. A reported change is valid only until the next one. It may
+// still be undone, so its taker acts on it only by `Journal.onCommit` while the journal is open.
 import type { CommandContext } from '../../commands/context.ts';
 import type { ChangedKey, ExpiryJudge } from '../../commands/effects/changed-keys.ts';
 import { Audience, type Effects, isFor, type Arg } from '../../commands/effects/effects.ts';
@@ -46,7 +47,16 @@ export class KeyChangeListener extends EffectStream {
       throw thrown;
     };
     if (this.#isWanted())
-      this.add({ audience: Audience.feed, commandBytesMax: Infinity, onEffects: this.#onEffects, failed }, keyspace);
+      this.add(
+        {
+          audience: Audience.feed,
+          commandBytesMax: Infinity,
+          onEffects: this.#onEffects,
+          save: () => undefined,
+          failed,
+        },
+        keyspace,
+      );
   }
 
   override starts({ args }: CommandContext): void {

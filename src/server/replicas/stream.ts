@@ -33,6 +33,8 @@ export interface StreamReader {
   onUnit?(unit: readonly Propagated[], workMs: number): void;
   /** Takes a large key that is to be created as it is now, between two units. The reader cuts it later. */
   onLargeKey?(key: ChangedKey): void;
+  /** Does what EffectListener.save does, for a reader with `onLargeKey`: it gets units inside a record too. */
+  save?(): () => void;
   /** Returns whether there is room for more bytes. If not, the reader gets nothing more and must begin anew. */
   takes(bytes: number): boolean;
 }
@@ -143,6 +145,22 @@ export class ReplicaStream implements EffectListener {
     this.#isInRecord = true;
   }
 
+  save(): () => void {
+    const saved = Array.from(this.#subscriptions.values(), (subscription) => {
+      const { bytes, reader, unit } = subscription;
+      return { subscription, bytes, unit, length: unit.length, takeBack: reader.save?.() };
+    });
+    return () => {
+      for (const { subscription, bytes, unit, length, takeBack } of saved) {
+        if (!this.has(subscription.reader)) continue;
+        unit.length = length;
+        subscription.unit = unit;
+        subscription.bytes = bytes;
+        takeBack?.();
+      }
+    };
+  }
+
   onEffects(effects: Effects, context: CommandContext): void {
     for (const subscription of this.#subscriptions.values()) {
       // A replica gets a unit of its own for a client that has waited, and for each key that expires, as from Redis.
@@ -199,6 +217,7 @@ export class ReplicaStream implements EffectListener {
   /** Sends publications, since replicas have their own subscribers. */
   publish(kind: PublicationKind, channel: Uint8Array, message: Uint8Array): void {
     const frame = commandFrame([kind === 'shard' ? 'SPUBLISH' : 'PUBLISH', channel, message]);
+    this.#effects.prepareUndo();
     for (const subscription of this.#subscriptions.values()) {
       if (subscription.audience !== Audience.redis) continue;
       this.#gather(subscription, { db: undefined, frame });

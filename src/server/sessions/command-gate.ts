@@ -81,10 +81,10 @@ export class CommandGate {
     return undefined;
   }
 
-  /** Returns the error for the command inside a wrapper. Its id is args.bytes[idStart, idEnd). */
+  /** Returns the error for the command inside wrappers. The id of the first, if any, is args.bytes[idStart, idEnd). */
   innerRefusal(
     session: SessionView,
-    wrapper: Wrapper,
+    wrappers: readonly Wrapper[],
     spec: CommandSpec | undefined,
     args: Args,
     idStart: number,
@@ -92,20 +92,22 @@ export class CommandGate {
   ): string | undefined {
     const { engine, table } = this.#server;
     const { transaction } = session;
-    const invalid = wrapper.idError(args.bytes, idStart, idEnd);
+    const { idError } = wrappers[0]!;
+    const invalid = idError?.(args.bytes, idStart, idEnd);
     if (invalid !== undefined) return invalid;
     if (spec === undefined) return this.#unknownError(args);
     let error = table.argumentsError(spec, args);
-    if (spec.name !== 'exec')
-      error ??= transaction.active ? wrapper.inMultiError : wrapper.innerError(spec, table.fullName(spec), args, false);
-    else
-      transaction.some(
-        (queued, queuedArgs) =>
-          (error ??= wrapper.innerError(queued, table.fullName(queued), queuedArgs, true)) !== undefined,
-      );
+    for (const wrapper of wrappers.toReversed()) {
+      const judge = (inner: CommandSpec, innerArgs: Args, isQueued: boolean): boolean =>
+        (error ??= wrapper.innerError(inner, table.fullName(inner), innerArgs, isQueued)) !== undefined;
+      if (spec.name === 'exec') transaction.some((queued, queuedArgs) => judge(queued, queuedArgs, true));
+      else if (transaction.active) error ??= wrapper.inMultiError;
+      else judge(spec, args, false);
+    }
     const refusal = error ?? this.refusal(session, spec, args);
     // A repeated command needs no memory, and may be the very one that used it up.
     const isRepeated =
+      idError !== undefined &&
       refusal?.startsWith('OOM ') === true &&
       engine.machine.ids.has(session.account.number, args.bytes, idStart, idEnd);
     return isRepeated ? undefined : refusal;

@@ -30,8 +30,16 @@ import type { WaitingReads } from './waiting-reads.ts';
 
 const CRLF_BYTES = 2;
 
-const wrapsExec = (spec: CommandSpec | undefined, args: Args): boolean =>
-  spec?.wraps !== undefined && args.count > spec.wraps.argCount && args.is(spec.wraps.argCount, 'EXEC');
+/** Returns whether the command is EXEC inside one wrapper, or inside HOLDFAST ONCE and HOLDFAST ATOMIC. */
+function wrapsExec(spec: CommandSpec | undefined, args: Args): boolean {
+  const at = spec?.wraps?.argCount ?? Infinity;
+  if (args.count === at + 3 && args.is(at, 'HOLDFAST') && args.is(at + 1, 'ATOMIC')) return args.is(at + 2, 'EXEC');
+  return args.count > at && args.is(at, 'EXEC');
+}
+
+/** Returns whether the command is a wrapper that may stand inside this one. */
+const nestsIn = (outer: Wrapper, spec: CommandSpec | undefined): spec is CommandSpec & { wraps: Wrapper } =>
+  outer.idError !== undefined && spec?.wraps !== undefined && spec.wraps.idError === undefined;
 
 type Host = ServerHost & { readonly gates: Gates };
 
@@ -73,9 +81,7 @@ export class Dispatcher {
     if (gate !== undefined) return gate;
     const refusal =
       server.gate.refusal(session, spec, args) ?? (spec?.class === 'write' ? recordError(end - start) : undefined);
-    // A refused EXEC ends its transaction, also inside a wrapper.
-    if (refusal !== undefined)
-      return this.#refuse(wrapsExec(spec, args) ? server.table.lookupName('exec') : spec, args, refusal);
+    if (refusal !== undefined) return this.#refuseWrapper(spec, args, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
     const route = server.gates.routeOf(spec);
     gate = route.accepted(session, spec, args);
@@ -111,6 +117,7 @@ export class Dispatcher {
     if (this.#server.gates.routeOf(spec).accepted(this.#session, spec, args) !== undefined) return true;
     args.shift(spec.wraps.argCount);
     const inner = table.lookup(args);
+    if (nestsIn(spec.wraps, inner)) return this.stallsAt(gate, args);
     return inner === undefined || gate.stalls(this.#session, inner, args);
   }
 
@@ -147,13 +154,21 @@ export class Dispatcher {
     const idStart = args.start(wrapper.argCount - 1);
     const idEnd = args.end(wrapper.argCount - 1);
     args.shift(wrapper.argCount);
-    const spec = server.table.lookup(args);
+    const wrappers = [wrapper];
+    let spec = server.table.lookup(args);
+    if (nestsIn(wrapper, spec)) {
+      const refusal = server.gate.refusal(session, spec, args);
+      if (refusal !== undefined) return this.#refuseWrapper(spec, args, refusal);
+      wrappers.push(spec.wraps);
+      args.shift(spec.wraps.argCount);
+      spec = server.table.lookup(args);
+    }
     let gate = server.gates.general.arrived(session, spec, args);
     if (gate !== undefined) return gate;
     const isExec = spec?.name === 'exec';
-    // The id is a write, even if the transaction only reads.
+    // A wrapped transaction is logged even if it only reads.
     if (isExec && transaction.active) transaction.hasWrite = true;
-    const refusal = server.gate.innerRefusal(session, wrapper, spec, args, idStart, idEnd) ?? recordError(end - start);
+    const refusal = server.gate.innerRefusal(session, wrappers, spec, args, idStart, idEnd) ?? recordError(end - start);
     if (refusal !== undefined) return this.#refuse(spec, args, refusal);
     assert(spec !== undefined, 'an accepted command must be known');
     const route = server.gates.routeOf(spec);
@@ -162,7 +177,9 @@ export class Dispatcher {
     server.writers.admitted(session, isExec ? transaction.bytes : end - start);
     this.#count(spec, args);
     if (isExec) {
-      if (transaction.active) transaction.id = copyBytes(args.bytes, idStart, idEnd);
+      for (const { idError } of transaction.active ? wrappers : [])
+        if (idError === undefined) transaction.isAtomic = true;
+        else transaction.id = copyBytes(args.bytes, idStart, idEnd);
       this.#runSession(spec, args);
       return undefined;
     }
@@ -190,6 +207,11 @@ export class Dispatcher {
     stats.commands++;
     session.traffic.commands++;
     if (session.transaction.active || mayCrossSlots(spec)) stats.crossSlot.accepted(spec, args, session.transaction);
+  }
+
+  /** Refuses a command that may be a wrapper. A refused EXEC ends its transaction, also inside one. */
+  #refuseWrapper(spec: CommandSpec | undefined, args: Args, text: string): Gate | undefined {
+    return this.#refuse(wrapsExec(spec, args) ? this.#server.table.lookupName('exec') : spec, args, text);
   }
 
   /** Returns the gate that holds the command instead, while its refusal may rest on outdated users. */

@@ -216,6 +216,7 @@ export class HeldWrites {
     const { engine } = this.#server;
     const builder = engine.beginRecord(kind, protocol, db, session, sequence, user, true);
     if (isRetry) builder.setRetry();
+    if (record.isAtomic) builder.setAtomic();
     if (hasId) builder.putId(bytes, idStart, payload);
     builder.put(bytes, payload, end);
     engine.endRecord();

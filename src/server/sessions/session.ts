@@ -256,6 +256,16 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     this.progressed();
   }
 
+  saveForExec(): () => void {
+    const { db, order } = this;
+    const holePosition = order.late?.position ?? 0;
+    return () => {
+      this.db = db;
+      this.inExec = false;
+      order.late?.takeBack(holePosition);
+    };
+  }
+
   /** Answers the write with this error and nothing else. */
   fail(sequence: number, error: string): void {
     this.outdateTickets();

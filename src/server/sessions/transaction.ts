@@ -88,6 +88,8 @@ export class Transaction {
   asksAccess = false;
   /** Id of HOLDFAST ONCE, set just before EXEC takes the queue. */
   id: Uint8Array | undefined = undefined;
+  /** Set by HOLDFAST ATOMIC, just before EXEC takes the queue. */
+  isAtomic = false;
   /** Database of the last queued SELECT that names an existing one. */
   selectedDb: number | undefined = undefined;
   /** Slot of the watched keys and queued commands, for statistics only. */
@@ -259,6 +261,7 @@ export class Transaction {
     this.hasWrite = false;
     this.asksAccess = false;
     this.id = undefined;
+    this.isAtomic = false;
     this.selectedDb = undefined;
     this.#hasSession = false;
     this.#queued = EMPTY;
@@ -270,7 +273,7 @@ export class Transaction {
     const watch = this.#watch;
     this.#watch = undefined;
     const bytes = this.queuedBytes;
-    const { count, hasWrite, id } = this;
+    const { count, hasWrite, id, isAtomic } = this;
     const specs = this.#specs;
     const hasSession = this.#hasSession;
     let payloadBytes = EXEC_HEAD_BYTES + bytes.length + (id === undefined ? 0 : 1 + id.length);
@@ -286,6 +289,7 @@ export class Transaction {
       hasId: id !== undefined,
       watch,
       fill(builder, watchedAt, watched) {
+        if (isAtomic) builder.setAtomic();
         if (id !== undefined) builder.putId(id, 0, id.length);
         builder.uint53(watchedAt);
         builder.uint32(watched.length);

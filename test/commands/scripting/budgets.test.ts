@@ -1,4 +1,4 @@
-// Budgets of scripts and transactions: only a runaway meets them, and a cut after a write is loud.
+// Budgets of scripts and transactions: only a runaway meets them, and a cut that leaves writes is loud.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
@@ -9,7 +9,7 @@ import type { Arg } from '../../snapshots/any-command.ts';
 import { Harness } from '../harness.ts';
 import { moveBullJobs, moveRedissonMessages } from './queue-scripts.ts';
 
-const CUT = '(cut after a write: the writes so far stay)';
+const UNDONE = '(its writes were undone)';
 const ENDLESS = 'while true do end';
 
 afterEach(() => {
@@ -49,10 +49,10 @@ describe('steps', () => {
     expect(ask(node, ['EVAL', write + turns(390_000), 0])).toBe(':1\r\n');
     expect(exec(node, ['SET', 'a', 1], ['EVAL', turns(390_000), 0])).toBe('*2\r\n+OK\r\n:1\r\n');
     expect(cutsOf(node)).toBe(0);
-    expect(ask(node, ['EVAL', write + write + turns(410_000), 0])).toContain(CUT);
+    expect(ask(node, ['EVAL', write + write + turns(410_000), 0])).toContain(UNDONE);
     // The scripts of a transaction share them.
     const half = ['EVAL', write + turns(210_000), 0];
-    expect(exec(node, half, half)).toMatch(/^\*2\r\n:1\r\n-ERR Script used up its budget of steps \(cut/);
+    expect(exec(node, half, half)).toMatch(/^-EXECABORT .* Script used up its budget of steps/);
   });
 
   test('a write that changes nothing, or one in an earlier record of the entry, adds none', () => {
@@ -68,17 +68,11 @@ describe('steps', () => {
     expect(ask(node, ['EVAL', "return #redis.call('SPOP', 's', 1500)", 0])).toBe(':1500\r\n');
   });
 
-  test('a cut after a write is in the error, the log and the counter, once for a record', () => {
+  test('a cut after a write that stays is in the error, the log and the counter, once for a record', () => {
     const node = ManualNode.leader(...STEPS);
     const warn = vi.spyOn(node.server.log, 'warn');
-    const reply = exec(
-      node,
-      ['SET', 'a', 1],
-      ['EVAL', ENDLESS, 0],
-      ['EVAL', ENDLESS, 0],
-      ['SCRIPT', 'LOAD', 'return 7'],
-    );
-    expect(reply.split(CUT)).toHaveLength(4);
+    const reply = exec(node, ['FLUSHDB'], ['EVAL', ENDLESS, 0], ['EVAL', ENDLESS, 0]);
+    expect(reply).toContain("(the writes up to its 'flushdb' stay");
     expect(warn.mock.calls.filter(([, line]) => line.includes('was cut after a write'))).toEqual([
       [expect.objectContaining({ entry: node.machine.appliedIndex, record: 0, user: 'default' }), expect.any(String)],
     ]);
@@ -89,7 +83,9 @@ describe('steps', () => {
 
   test('a cut is not counted again when the log is replayed', () => {
     const node = ManualNode.leader(...STEPS);
-    node.connect().sendBytes(commandFrame(['EVAL', `redis.call('SET', 'a', 1) ${ENDLESS}`, 0]));
+    node
+      .connect()
+      .sendBytes(commandFrame(['EVAL', `redis.call('SET', 'a', 1) redis.call('SWAPDB', 1, 2) ${ENDLESS}`, 0]));
     node.clock.pass(1);
     ManualNode.replayTo = 100;
     node.commitAll();
@@ -129,15 +125,16 @@ describe('bytes', () => {
   test('each script of a transaction has its own, and a write adds none', () => {
     const node = ManualNode.leader(...BYTES);
     expect(exec(node, HOLDS, HOLDS, HOLDS)).toBe(`*3\r\n${':700000\r\n'.repeat(3)}`);
-    expect(ask(node, ['EVAL', "redis.call('SET', 'k', 2) return #('x'):rep(1100000)", 0])).toContain(`memory ${CUT}`);
+    expect(ask(node, ['EVAL', "redis.call('SET', 'k', 2) return #('x'):rep(1100000)", 0])).toMatch(
+      /budget of memory .* undone/,
+    );
   });
 
   test('fresh bytes cost steps, so a transaction cannot keep the collector busy for ever', () => {
     const node = ManualNode.leader(...BYTES, '--script-steps-max', '100000');
     const tables = ['EVAL', 'for i = 1, 6000 do local t = {} end return 1', 0];
-    expect(exec(node, tables, tables, tables)).toMatch(
-      /^\*3\r\n:1\r\n(?::1\r\n)?-ERR Script used up its budget of steps/,
-    );
+    expect(exec(node, tables)).toBe('*1\r\n:1\r\n');
+    expect(exec(node, tables, tables, tables)).toMatch(/^-EXECABORT .* Script used up its budget of steps/);
   });
 });
 
@@ -151,14 +148,16 @@ describe('work', () => {
     return node;
   }
 
-  test('a transaction that runs out of work after a write says so', () => {
+  test('a transaction that runs out of work after a write is undone', () => {
     const node = ManualNode.leader();
     ask(node, ['JSON.SET', 'j', '$', document(MiB / 4)]);
     // The budget has room for one of the commands, and for some more once that has written.
     node.machine.listener!.starts = (context) => void (context.work.unitsMax = 10_000);
-    const reply = exec(node, ...Array<Arg[]>(8).fill(['JSON.ARRAPPEND', 'j', '.', 1]));
-    expect(reply).toMatch(/^\*8\r\n(?::\d+\r\n){4,6}-LIMIT too much work on JSON documents .*\(cut after a write/);
-    expect(cutsOf(node)).toBe(1);
+    const appends = (count: number): string => exec(node, ...Array<Arg[]>(count).fill(['JSON.ARRAPPEND', 'j', '.', 1]));
+    expect(appends(4)).toMatch(/^\*4\r\n(?::\d+\r\n){4}$/);
+    const digest = node.machine.keyspace.digest();
+    expect(appends(8)).toMatch(/^-EXECABORT .* LIMIT too much work on JSON documents/);
+    expect([node.machine.keyspace.digest(), cutsOf(node)]).toEqual([digest, 0]);
   });
 
   test('the last of repeated names counts', () => {

@@ -180,6 +180,22 @@ export const LOGS: readonly OldLog[] = [
     },
   },
   {
+    name: 'scripts that fail after a write',
+    pins: ['failedScriptsKeepWrites'],
+    settings: FEW_STEPS,
+    showsEffects: true,
+    write(log) {
+      evaluate(log, "redis.call('SET', 'stock', 9) redis.call('DECRBY', 'balance', '4.99')");
+      evaluate(log, "redis.call('INCR', 'stock') return redis.error_reply('SOLD out')");
+      log.exec([
+        ['INCR', 'stock'],
+        ['EVAL', 'while true do end', 0],
+        ['INCR', 'stock'],
+      ]);
+      log.call('GET', 'stock');
+    },
+  },
+  {
     name: 'code that another cluster or server has compiled',
     pins: ['stepsCompileScripts', 'importedLibrariesShareBudget'],
     settings: [['script-steps-max', 1000]],

@@ -21,6 +21,9 @@ const SEED = process.env['EFFECTS_SEED'];
 const FAMILIES = [/^x/, /^h/, /^(memcached|set$|append|copy|rename)/, /./];
 const LARGE_ELEMENTS = 3000;
 
+const FAILS = ['EVAL', "error('undone')", 0];
+const undone = (write: Arg[]): Arg[] => ['EVAL', "redis.call(unpack(ARGV)) error('undone')", 0, ...write];
+
 /** Sends random writes to a node, alone and in transactions, and has its keys and fields expire meanwhile. */
 class Writer {
   readonly #node: ManualNode;
@@ -59,6 +62,9 @@ class Writer {
       const key = random.pick(KEY_PREFIXES) + random.below(8);
       if (random.chance(0.02)) this.#send(valueOf(key, random.chance(0.15) ? LARGE_ELEMENTS : 50, machine.timeMs));
       else if (random.chance(0.05)) this.#send([select, ['MULTI'], any(), any(), any(), ['EXEC']]);
+      else if (random.chance(0.1))
+        this.#send([select, ['MULTI'], any(), any(), any(), FAILS, ['HOLDFAST', 'ATOMIC', 'EXEC']]);
+      else if (random.chance(0.05)) this.#send([select, ['MULTI'], any(), undone(any()), any(), ['EXEC']]);
       // A live import into the primary: no deadline counts in its transactions.
       else if (random.chance(0.02)) this.#send([select, ['MULTI'], ['HOLDFAST', 'IMPORTED'], any(), ['EXEC']]);
       else this.#send([select, any()]);

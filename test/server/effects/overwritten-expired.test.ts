@@ -28,6 +28,7 @@ class Observed {
       {
         audience: Audience.redis,
         commandBytesMax: Infinity,
+        save: () => undefined,
         onEffects: (effects) =>
           effects.propagate(Audience.redis, {
             command: () => undefined,

@@ -133,6 +133,7 @@ function listened(counts: HistoryCounts, onRan: (context: CommandContext) => voi
   const listener = {
     audience: EVERYONE,
     commandBytesMax: Infinity,
+    save: () => undefined,
     onEffects: () => void counts.effects++,
     failed: (thrown: unknown) => {
       throw thrown;

@@ -163,11 +163,18 @@ export class ChangeBuffer {
     view.setUint32(at + At.has, has, true);
   }
 
+  /** Drops the changes of the open record behind its first `openBytes`. */
+  shortenRecord(openBytes: number): void {
+    this.#last.frames.length = this.#last.end + openBytes;
+  }
+
   /** Makes the changes since the last call visible. */
   endRecord(): void {
     const last = this.#last;
     const { openBytes } = this;
     if (openBytes === 0) return;
+    // The record's newest change may have been dropped, but its first has the same place and time.
+    this.#changeAt = last.end;
     last.end += openBytes;
     // A block doubles for a record that does not fit, and the next record is mostly as large as this one.
     if (last.end + openBytes + SLACK_BYTES > this.#blockBytes) this.#beginBlock();

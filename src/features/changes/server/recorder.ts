@@ -3,7 +3,7 @@
 //
 // What must hold:
 // - A change follows from the machine's state and the record alone, so a position gives the same changes everywhere.
-// - Records that change no key leave nothing: failed and refused commands, settings, users, functions, publications.
+// - Records that change no key leave nothing: failed, refused and undone commands, settings, users, functions, publications.
 // - A record takes a bounded room. Behind COMMANDS_BYTES_MAX its changes have no commands, and behind RECORD_BYTES_MAX
 //   one change with the event `overflow` stands for the rest.
 import { KiB, MiB } from '../../../base/limits.ts';
@@ -100,6 +100,14 @@ export class ChangeRecorder implements EffectListener {
       if (isLeftOut && key.isVisible) this.#write(event, key, frames, 0, 0);
       else if ((key.wholeFor & Audience.feed) !== 0) this.#writeWhole(event, key);
     }
+  }
+
+  save(): () => void {
+    const [{ openBytes }, hasOverflowed] = [this.buffer, this.#hasOverflowed];
+    return () => {
+      this.buffer.shortenRecord(openBytes);
+      this.#hasOverflowed = hasOverflowed;
+    };
   }
 
   recordEnded(): void {

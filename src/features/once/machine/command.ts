@@ -5,7 +5,7 @@
 // What must hold: every node makes the reply, so a command is taken only if its reply follows from machine state and
 // record. A command that may wait is never taken, since its reply would come with a later record.
 import { ONCE_ID_BYTES_MAX } from '../../../base/limits.ts';
-import { repliesAlikeEverywhere } from '../../../commands/scripting/callable.ts';
+import { whyNotAlike } from '../../../commands/scripting/callable.ts';
 import { family, type CommandSpec } from '../../../commands/spec.ts';
 import { type Args, parseSafeInteger } from '../../../resp/args.ts';
 
@@ -55,17 +55,6 @@ export function idTimeMs(bytes: Uint8Array, start: number, end: number): number 
 
 function whyNotTaken(spec: CommandSpec, fullName: string, args: Args, isQueued: boolean): string | undefined {
   if (spec.waitsWhen?.(args) ?? spec.flags.includes('blocking')) return 'it may block';
-  if (spec.group === 'memcached') return 'it is for clients of memcached-port';
-  switch (spec.class) {
-    case 'write':
-      return spec.flags.includes('admin') || spec.forLog !== undefined ? 'it is for operators' : undefined;
-    case 'read':
-      if (!isQueued) return 'it only reads, and needs no id';
-      // Outside scripts, a cursor follows the layout of a node's own tables.
-      return repliesAlikeEverywhere(spec, fullName) && !spec.name.endsWith('scan')
-        ? undefined
-        : 'its reply depends on the node';
-    case 'session':
-      return 'it depends on the connection or the node';
-  }
+  const isLoneRead = spec.class === 'read' && !isQueued && spec.group !== 'memcached';
+  return isLoneRead ? 'it only reads, and needs no id' : whyNotAlike(spec, fullName);
 }

@@ -152,9 +152,8 @@ export class OnceRecords implements MachinePart, RecordIds {
     run();
     context.reply = reply;
     const wasRefused =
-      record.kind === RecordKind.exec
-        ? recorded.isNullArray
-        : recorded.errorText !== undefined && REFUSAL.test(recorded.errorText) && !context.hasScriptWritten;
+      (record.kind === RecordKind.exec && recorded.isNullArray) ||
+      (recorded.errorText !== undefined && REFUSAL.test(recorded.errorText) && !context.hasScriptWritten);
     if (wasRefused || context.room?.stop !== undefined) return;
     const protocol = recorded.dependsOnProtocol ? record.protocol : 0;
     const stored = isSharded ? withSlot(command, context.slot) : command;
@@ -181,8 +180,9 @@ export class OnceRecords implements MachinePart, RecordIds {
   }
 
   /** Hashes what a record does. Watched keys are left out: a second attempt sees other versions of them. */
-  #commandOf({ bytes, payload, end, kind, db }: RecordView): number {
-    return (this.#hashes[0].hash(bytes, commandsAt(kind, bytes, payload, end), end) ^ (db << 8) ^ kind) >>> 0;
+  #commandOf({ bytes, payload, end, kind, db, isAtomic }: RecordView): number {
+    const form = (db << 8) ^ (isAtomic ? 0x80 : 0) ^ kind;
+    return (this.#hashes[0].hash(bytes, commandsAt(kind, bytes, payload, end), end) ^ form) >>> 0;
   }
 }
 

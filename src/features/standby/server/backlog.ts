@@ -114,6 +114,8 @@ export class Backlog implements EffectListener, EffectSink {
   #wholeKeys = 0;
   /** Database that the open record has selected; -1: unknown. */
   #db = 0;
+  /** True if the open record is too large, but may still be undone. */
+  #isOverfull = false;
   #isEnded = false;
   isRecording = true;
 
@@ -154,11 +156,31 @@ export class Backlog implements EffectListener, EffectSink {
     this.#report(thrown);
   }
 
-  /** Returns whether the open record has room for more bytes. If not, the backlog is lost. */
+  /** Returns whether the open record has room for more bytes. If not, the backlog is lost with that record. */
   #takes(bytes: number): boolean {
     const recordBytes = this.#last.frames.length - this.#recordAt + this.#recordPartBytes + bytes;
-    if (recordBytes > BLOCK_SLACK_BYTES && recordBytes > Math.min(this.#bytesMax(), RECORD_BYTES_MAX)) this.#stop();
-    return this.isRecording;
+    if (recordBytes > BLOCK_SLACK_BYTES && recordBytes > Math.min(this.#bytesMax(), RECORD_BYTES_MAX)) this.#overflow();
+    return this.isRecording && !this.#isOverfull;
+  }
+
+  #overflow(): void {
+    const { journal } = this.#keyspace;
+    if (!journal.isOpen) return this.#stop();
+    if (!this.#isOverfull) journal.onCommit(() => this.#stop());
+    this.#isOverfull = true;
+  }
+
+  save(): () => void {
+    const block = this.#last;
+    const { length } = block.frames;
+    const partCount = block.parts.get(block.count)?.length ?? 0;
+    const saved = [this.#recordPartBytes, this.#wholeKeys, this.#db, this.#isOverfull, block.partBytes] as const;
+    return () => {
+      block.frames.length = length;
+      if (partCount === 0) block.parts.delete(block.count);
+      else block.parts.get(block.count)!.length = partCount;
+      [this.#recordPartBytes, this.#wholeKeys, this.#db, this.#isOverfull, block.partBytes] = saved;
+    };
   }
 
   #select(db: number): void {

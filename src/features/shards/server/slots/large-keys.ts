@@ -160,14 +160,24 @@ export class LargeKeys implements EffectListener {
 
   // --- EffectListener
 
+  save(): () => void {
+    const [length, effectBytes] = [this.#waiting.length, this.#effectBytes];
+    return () => {
+      this.#waiting.length = length;
+      this.#effectBytes = effectBytes;
+    };
+  }
+
   onEffects(effects: Effects): void {
     if (this.#staged.size === 0) return;
+    const { journal } = this.#keyspace;
     const isStaged = ({ name }: ChangedKey): boolean => this.#staged.has(name);
     // A whole key is not cut here, since apply waits for this.
-    const drop = (key: ChangedKey): void => {
-      if (!this.#staged.delete(key.name)) return;
-      this.#addEffect(commandFrame(['DEL', key.name]));
-      this.#owner.dropped(key.name);
+    const drop = ({ name }: ChangedKey): void => {
+      if (!this.#staged.delete(name)) return;
+      if (journal.isOpen) journal.onUndo(() => this.#staged.add(name));
+      this.#addEffect(commandFrame(['DEL', name]));
+      this.#owner.dropped(name);
     };
     const heldBytes = this.#effectBytes + ITEM_BYTES * (this.#waiting.length - this.#next);
     if (heldBytes > EFFECT_BYTES_MAX) effects.keys.all.forEach(drop);

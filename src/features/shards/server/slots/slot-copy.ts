@@ -196,9 +196,17 @@ export class SlotCopy implements KeyChanges {
 
   #note(name: string): void {
     if (this.#changed.has(name)) return;
+    const { journal } = this.#keyspace;
+    const failure = this.#failure;
     this.#changed.add(name);
     this.#changedBytes += name.length + NAME_BYTES;
     if (this.#changedBytes > CHANGED_BYTES_MAX) this.#failure = TOO_BUSY;
+    if (!journal.isOpen) return;
+    journal.onUndo(() => {
+      this.#changed.delete(name);
+      this.#changedBytes -= name.length + NAME_BYTES;
+      if (this.#failure === TOO_BUSY) this.#failure = failure;
+    });
   }
 
   changedQuietly(db: number, key: Handle): void {
