@@ -102,12 +102,7 @@ export function kindly(error) {
 }
 
 /** @typedef {(Bytes | number)[]} Command */
-/**
- * A precondition for a write: the write does nothing if `read` no longer gives the reply that the page shows.
- * @typedef {{ key: Bytes,
- * read: Command, reply: any }} Seen
- */
-/** @typedef {{ db?: number, write?: boolean, seen?: Seen | undefined }} How */
+/** @typedef {{ db?: number, write?: boolean }} How */
 
 /**
  * Runs commands and returns all replies, errors as {error}. Commands that change anything need `write`.

@@ -1,8 +1,10 @@
 // The view of a JSON document: a tree whose branches are read when they are opened. A small one is edited as a whole.
 import { run } from './api.js';
+import { JSON_DOCUMENT } from './changes.js';
 import { inquire, READ_BYTES_MAX, readElements, readMembers, readRoot, readTexts } from './document-parts.js';
 import { h, put } from './dom.js';
 import { bytes, clipped } from './format.js';
+import { form, lookupField, submit, textArea } from './forms.js';
 import { indented } from './json-text.js';
 
 /** @typedef {import('./app.js').App} App */
@@ -19,28 +21,25 @@ const ROW_CHARS = 200;
 const MEMBERS_MAX = 10_000;
 const EDITED_BYTES_MAX = 32 * 1024;
 
-/**
- * @param {App} app @param {HTMLElement} place @param {Place} at @param {number} size in bytes
- * @param {import('./key.js').Write | undefined} write
- */
-export async function showDocument(app, place, at, size, write) {
-  const stored = write && size <= EDITED_BYTES_MAX ? await run(['JSON.GET', at.key], { db: at.db }) : undefined;
-  if (write !== undefined && typeof stored === 'string') {
-    put(place, editor(at, stored, write));
-    return;
-  }
+/** @param {import('./key.js').View} view @param {import('./key.js').Facts} facts */
+export async function documentView(view, { length }) {
+  const { app, at, may } = view;
+  const isEditable = may.has('replace') && length <= EDITED_BYTES_MAX;
+  const stored = isEditable ? await run(['JSON.GET', at.key], { db: at.db }) : undefined;
+  if (typeof stored === 'string') return [editor(view, stored)];
   const tree = h('div.tree.mono', rowsOf(app, at, await readRoot(at)));
-  put(place, write && h('p.dim', 'Use JSON.SET to change a large document.'), tree);
   tree.querySelector('details')?.toggleAttribute('open');
+  return [may.has('replace') && h('p.dim', 'Use JSON.SET to change a large document.'), tree];
 }
 
-/** @param {Place} at @param {string} stored @param {import('./key.js').Write} write */
-function editor({ key }, stored, write) {
-  const value = indented(stored) ?? stored;
-  const text = h('textarea', { rows: Math.min(20, value.split('\n').length + 2), 'aria-label': 'Document', value });
-  const save = () =>
-    write([['JSON.SET', key, '$', text['value'], 'XX']], 'Written.', { read: ['JSON.GET', key], reply: stored });
-  return [text, h('div.actions', h('button.main', { id: 'save', onclick: save }, 'Write'))];
+/** @param {import('./key.js').View} view @param {string} stored */
+function editor({ app, at, write }, stored) {
+  const text = textArea('Document', indented(stored) ?? stored);
+  const save = async () => {
+    [, stored] = await write(JSON_DOCUMENT.replace(at.key, text['value'], stored));
+    text['defaultValue'] = text['value'];
+  };
+  return form(app, 'form.editor', save, text, submit('button.main', { id: 'save' }, 'Write'));
 }
 
 /** @param {App} app @param {Place} at @param {Part[]} parts @returns {HTMLElement[]} */
@@ -90,15 +89,12 @@ async function ranged(app, from, to, read) {
 
 /** @param {App} app @param {Place} at @param {string} path @param {number} length */
 function memberFinder(app, at, path, length) {
-  const name = h('input', { placeholder: 'Name of a member', 'aria-label': 'Name of a member', spellcheck: false });
+  const name = lookupField('Name of a member');
   const found = h('div');
-  const onsubmit = (/** @type {Event} */ event) => {
-    event.preventDefault();
-    void app.attempt(async () => put(found, rowsOf(app, at, await readMembers(at, path, [name['value']]))));
-  };
+  const find = async () => put(found, rowsOf(app, at, await readMembers(at, path, [name['value']])));
   return [
     h('p.dim', `${length.toLocaleString('en-US')} members are too many to list.`),
-    h('form.actions', { onsubmit }, name, h('button', { type: 'submit' }, 'Show')),
+    form(app, 'form.actions', find, name, submit('button', {}, 'Show')),
     found,
   ];
 }

@@ -1,16 +1,15 @@
 // The value of a Bloom filter: its figures, and a field to ask for an item or add one. The items can't be listed.
 import { fieldsOf, run } from './api.js';
-import { h, put, table } from './dom.js';
+import { FILTER } from './changes.js';
+import { h, table } from './dom.js';
 import { bytes, count } from './format.js';
+import { button, filledText, form, lookupField, submit } from './forms.js';
 
 /** Name that TYPE replies, as in Redis 8. */
 export const BLOOM_FILTER = 'MBbloom--';
 
-/**
- * @param {import('./app.js').App} app @param {HTMLElement} place @param {import('./key.js').Place} at
- * @param {import('./key.js').Write | undefined} write
- */
-export async function showFilter(app, place, { key, db }, write) {
+/** @param {import('./key.js').View} view */
+export async function filterView({ app, at: { key, db }, may, write }) {
   const info = fieldsOf(await run(['BF.INFO', key], { db }));
   const figures = [
     count(info['Capacity']),
@@ -18,22 +17,23 @@ export async function showFilter(app, place, { key, db }, write) {
     count(info['Number of filters']),
     info['Expansion rate'] === null ? 'does not grow' : count(info['Expansion rate']),
   ];
-  const item = h('input', { id: 'item', placeholder: 'Item', 'aria-label': 'Item', autocapitalize: 'none' });
+  const item = lookupField('Item', { id: 'item' });
   const answer = h('p.dim', { 'aria-live': 'polite' });
   const check = async () => {
     const exists = await run(['BF.EXISTS', key, item['value']], { db });
     answer.textContent = exists === 1 ? 'This item was probably added.' : 'This item was never added.';
   };
-  const add = () => write?.([['BF.INSERT', key, 'NOCREATE', 'ITEMS', item['value']]], 'Added.');
-  put(
-    place,
+  const add = async () => {
+    await write(FILTER.add(key, filledText(item)));
+    await check();
+  };
+  const buttons = [
+    submit('button', { id: 'check-item' }, 'Check'),
+    may.has('add') && button(app, 'button.main', { id: 'add-item' }, 'Add', add),
+  ];
+  return [
     table(['Capacity', 'Size', 'Sub-filters', 'Expansion'], [figures]),
-    h(
-      'div.actions',
-      item,
-      h('button', { id: 'check-item', onclick: () => app.attempt(check) }, 'Check'),
-      write === undefined ? null : h('button.main', { id: 'add-item', onclick: add }, 'Add'),
-    ),
+    form(app, 'form.actions', check, item, buttons),
     answer,
-  );
+  ];
 }

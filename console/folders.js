@@ -7,8 +7,8 @@
 const SEPARATOR = ':';
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** @param {Bytes} name */
-const latin1Of = (name) =>
+/** Returns a text that sorts as the name's bytes do. @param {Bytes} name */
+export const latin1Of = (name) =>
   typeof name === 'string'
     ? Array.from(new TextEncoder().encode(name), (byte) => String.fromCharCode(byte)).join('')
     : atob(name.base64);

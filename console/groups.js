@@ -1,26 +1,23 @@
 // Shows a stream's consumer groups and their pending entries.
 import { errorOf, fieldsOf, runAll } from './api.js';
-import { card, h, put, table } from './dom.js';
+import { card, h, table } from './dom.js';
 import { count, shown, span } from './format.js';
 
 const GROUPS_MAX = 50;
 const CONSUMERS_MAX = 100;
 
-/** @param {HTMLElement} place @param {import('./key.js').Place} at */
-export async function showGroups(place, { key, db }) {
+/** @param {import('./key.js').Place} at */
+export async function groupsView({ key, db }) {
   const [list] = await runAll([['XINFO', 'GROUPS', key]], { db });
   const refused = errorOf(list);
-  if (refused !== undefined) {
-    put(place, h('p.none', refused));
-    return;
-  }
+  if (refused !== undefined) return h('p.none', refused);
   const groups = list.slice(0, GROUPS_MAX).map(fieldsOf);
   const consumers = await runAll(
     groups.map((/** @type {any} */ group) => ['XINFO', 'CONSUMERS', key, group.name]),
     { db },
   );
-  put(
-    place,
+  return h(
+    'div.groups',
     h('h2', 'Consumer groups'),
     groups.length === 0 ? h('p.none', 'No group reads this stream.') : null,
     groups.map((/** @type {any} */ group, /** @type {number} */ i) => {

@@ -1,48 +1,209 @@
-// The view of one key: its value and, in edit mode, the actions on it.
-import { errorOf, Refused, run, runAll } from './api.js';
-import { DOCUMENT, showDocument } from './document.js';
-import { BLOOM_FILTER, showFilter } from './filter.js';
-import { confirmed, copyButton, h, put, toast } from './dom.js';
+// The pane beside the list of keys. It shows one key with the actions on it, a key's history, or the form for a new key.
+import { errorOf, run, runAll } from './api.js';
+import { DICTIONARY, FILTER, JSON_DOCUMENT, KEY, TEXT } from './changes.js';
+import { DOCUMENT, documentView } from './document.js';
+import { BLOOM_FILTER, filterView } from './filter.js';
+import { confirmed, copyButton, h, put } from './dom.js';
 import { bytes, shown, some, span } from './format.js';
-import { showGroups } from './groups.js';
-import { showHistory } from './key-history.js';
+import { button, field, filledText, form, mayDrop, submit, ttlField, ttlIn } from './forms.js';
+import { groupsView } from './groups.js';
+import { HistoryView, historyRights } from './key-history.js';
 import { linkOf } from './links.js';
-import { showRows } from './rows.js';
-import { showText } from './text.js';
+import { newKey } from './new-key.js';
+import { rowsView } from './rows.js';
+import { textView } from './text.js';
 import { KINDS } from './values.js';
-import { showSuggestions, SUGGESTIONS } from './suggestions.js';
+import { SUGGESTIONS, suggestionsView } from './suggestions.js';
+import { allowedOf, Writer } from './writes.js';
 
-/**
- * Types whose elements are counted, but not shown as rows.
- * @type {Record<string, { length: string, unit: string }>}
- */
-const UNLISTED = {
-  [BLOOM_FILTER]: { length: 'BF.CARD', unit: 'items' },
-  [SUGGESTIONS]: { length: 'FT.SUGLEN', unit: 'suggestions' },
-};
-
+/** @typedef {import('./app.js').App} App */
 /** @typedef {import('./format.js').Bytes} Bytes */
+/** @typedef {import('./dom.js').Child} Child */
+/** @typedef {import('./rows.js').Position} Position */
 /** @typedef {{ key: Bytes, db: number }} Place */
 /**
- * A Write runs commands atomically and shows the key again. With `seen`, it writes only if that precondition still
- * holds. It returns false if nothing was written.
+ * The surroundings of a value's view. `may` has the names of the changes to offer, and is empty outside edit mode.
+ * @typedef {{ app: App, at: Place, may: Set<string>, write: Writer['write'] }} View
  */
 /**
- * @typedef {(commands: import('./api.js').Command[], said: string, seen?: Omit<import('./api.js').Seen, 'key'>) =>
- * Promise<boolean>} Write
+ * `length` is in the type's unit, or in bytes.
+ * @typedef {{ type: string, ttlMs: number, memory?: number, encoding?: string, length: number }} Facts
+ */
+/**
+ * @typedef {{ measure: string[], unit?: string, changes: Record<string, import('./changes.js').MakeChange>,
+ * view: (view: View, facts: Facts, position: Position) => Promise<Child[]> }} Type
  */
 
 const STRETCH_BYTES = 512 * 1024;
 const STRETCH_MAX = 100;
 
-/**
- * @param {import('./app.js').App} app @param {HTMLElement} place where it is shown @param {Place} at
- * @param {() => void} changed is called when keys have come or gone
- * @param {boolean} [isEditing]
- */
-export async function showKey(app, place, at, changed, isEditing = false) {
-  const { key, db } = at;
-  const [type, ttl, memory, encoding] = await runAll(
+/** Types whose values are not shown as rows. @type {Record<string, Type>} */
+const UNLISTED = {
+  string: { measure: ['STRLEN'], changes: TEXT, view: textView },
+  [DOCUMENT]: { measure: ['JSON.DEBUG', 'MEMORY'], changes: JSON_DOCUMENT, view: documentView },
+  [BLOOM_FILTER]: { measure: ['BF.CARD'], unit: 'items', changes: FILTER, view: filterView },
+  [SUGGESTIONS]: { measure: ['FT.SUGLEN'], unit: 'suggestions', changes: DICTIONARY, view: suggestionsView },
+};
+
+/** @param {string} name as TYPE replies @returns {Type} */
+function typeOf(name) {
+  const kind = KINDS[name];
+  if (kind === undefined) return UNLISTED[name] ?? UNLISTED['string'];
+  /** @type {Type['view']} */
+  const view = (own, { length, memory }, position) => {
+    const rowBytes = memory !== undefined && length > 0 ? memory / length : 100;
+    return rowsView(own, kind, Math.max(1, Math.min(STRETCH_MAX, Math.floor(STRETCH_BYTES / rowBytes))), position);
+  };
+  return { measure: [kind.length], unit: kind.unit, changes: kind.changes, view };
+}
+
+export class KeyPane {
+  node = h('div.value', { tabIndex: -1 });
+  /** The key whose value or history is shown. @type {Place | undefined} */
+  at;
+  #app;
+  #events;
+  /** Counts the pane's contents, so that one that loads slowly does not replace a later one. */
+  #contents = 0;
+
+  /**
+   * @param {App} app
+   * @param {{ changed: () => void, moved: () => void }} events `changed`: keys have come or gone. `moved`: `at` is new.
+   */
+  constructor(app, events) {
+    this.#app = app;
+    this.#events = events;
+    put(this.node, hint());
+  }
+
+  /** Shows a key, or none. Returns false if the user keeps typed text instead. @param {Place | undefined} at */
+  async open(at) {
+    if (!(await mayDrop(this.node))) return false;
+    await (at === undefined ? this.#replace(at, async () => hint()) : this.#show(at));
+    return true;
+  }
+
+  /** @param {number} db */
+  async openNew(db) {
+    if (await mayDrop(this.node)) await this.#replace(undefined, async () => newKey(this.#app, db, this.#showMade));
+  }
+
+  /** Returns the button that opens a key's history, if the user may see that. @param {Place} at */
+  async historyButton(at) {
+    const may = await allowedOf(at.db, historyRights(at.key));
+    const open = async () => {
+      if (!(await mayDrop(this.node))) return;
+      const mayRestore = this.#app.mayWrite && may.has('restore');
+      const history = new HistoryView(this.#app, at, mayRestore, { back: () => this.open(at), made: this.#showMade });
+      await this.#replace(at, async () => history.node);
+      await history.load();
+    };
+    return may.has('see') && button(this.#app, 'button.small.history', {}, 'History', open);
+  }
+
+  /** @param {Place | undefined} at @param {() => Promise<HTMLElement>} make */
+  async #replace(at, make) {
+    const own = ++this.#contents;
+    const content = await make();
+    if (own !== this.#contents) return;
+    put(this.node, content);
+    this.at = at;
+    this.#events.moved();
+  }
+
+  /** Shows a key that `maker` has written, unless the user has gone on to something else. @param {Place} at @param {Element} maker */
+  #showMade = async (at, maker) => {
+    this.#events.changed();
+    if (maker.isConnected) await this.#show(at);
+  };
+
+  /** @param {Place} at @param {boolean} [isEditing] @param {Position} [position] */
+  #show(at, isEditing = false, position = { isReversed: true }) {
+    return this.#replace(at, async () => {
+      const facts = await factsOf(at);
+      if (typeof facts === 'string') return h('p.none', facts);
+      if (facts.type !== 'none') return this.#card(at, facts, isEditing, position);
+      return h('p.none', `There is no key ${shown(at.key)} now. `, await this.historyButton(at));
+    });
+  }
+
+  /** @param {Place} at @param {Facts} facts @param {boolean} isEditing @param {Position} position */
+  async #card(at, facts, isEditing, position) {
+    const app = this.#app;
+    const { db, key } = at;
+    const type = typeOf(facts.type);
+    const samples = Object.entries({ ...KEY, ...type.changes }).map(([name, make]) => [name, make(key)]);
+    const [allowed, past] = await Promise.all([
+      app.mayWrite ? allowedOf(db, Object.fromEntries(samples)) : new Set(),
+      this.historyButton(at),
+    ]);
+    const line = h('p.dim', { id: 'facts' }, factsText(facts));
+    const writer = new Writer(db);
+    // Only the facts are read again after a write, so that text in the other fields stays. They also show that the key
+    // was deleted or renamed.
+    const showFacts = async () => {
+      const now = await factsOf(at);
+      put(line, typeof now === 'string' ? now : factsText(now));
+      if (typeof now === 'string') return;
+      card.querySelector('#persist')?.toggleAttribute('hidden', now.ttlMs < 0);
+      if (now.type === 'none') this.#events.changed();
+    };
+    /** @type {View['write']} */
+    const write = (change) => writer.write(change).finally(() => void app.attempt(showFacts));
+    const view = { app, at, may: isEditing ? allowed : new Set(), write };
+    const toggle = async () => (await mayDrop(this.node)) && this.#show(at, !isEditing, position);
+    const link = copyButton(() => new URL(linkOf(db, key), location.href).href, 'Copy link');
+    const edit = allowed.size > 0 && button(app, 'button.small', { id: 'edit' }, isEditing ? 'Done' : 'Edit', toggle);
+    const card = h(
+      'section.card',
+      { id: 'key' },
+      h('header', h('h2.mono', shown(key)), h('div.actions', link, past, edit)),
+      line,
+      this.#actions(view, facts, position),
+      facts.type === 'stream' && (await groupsView(at)),
+      h('div.content', { id: 'content' }, await type.view(view, facts, position)),
+    );
+    return card;
+  }
+
+  /** Returns the actions that apply to keys of every type. @param {View} view @param {Facts} facts @param {Position} position */
+  #actions({ app, at, may, write }, { ttlMs }, position) {
+    const { db, key } = at;
+    const seconds = ttlField('TTL, seconds', { id: 'ttl' });
+    const name = field('New name', { id: 'new-name' });
+    const expire = async () => {
+      await write(KEY.expire(key, ttlIn(seconds)));
+      seconds['value'] = '';
+    };
+    const persist = () => write(KEY.persist(key));
+    const rename = async () => {
+      const other = filledText(name);
+      if (!(await mayDrop(this.node, name))) return;
+      await write(KEY.rename(key, other));
+      name['value'] = '';
+      if (node.isConnected) await this.#show({ db, key: other }, true, position);
+    };
+    const remove = async () => {
+      if (!(await confirmed('Delete this key?', shown(key), 'Delete'))) return;
+      await write(KEY.delete(key));
+      if (node.isConnected) await this.#show(at);
+    };
+    const node = h(
+      'div.actions.edit',
+      may.has('expire') && form(app, 'form.actions', expire, seconds, submit('button', { id: 'expire' }, 'Expire')),
+      may.has('persist') && button(app, 'button', { id: 'persist', hidden: ttlMs < 0 }, 'Persist', persist),
+      may.has('rename') && form(app, 'form.actions', rename, name, submit('button', { id: 'rename' }, 'Rename')),
+      may.has('delete') && button(app, 'button.danger', { id: 'delete' }, 'Delete', remove),
+    );
+    return node.childElementCount > 0 && node;
+  }
+}
+
+const hint = () => h('p.none', 'Select a key to see its value.');
+
+/** @param {Place} at @returns {Promise<Facts | string>} a string: why the node refuses to tell */
+async function factsOf({ db, key }) {
+  const [type, ttlMs, memory, encoding] = await runAll(
     [
       ['TYPE', key],
       ['PTTL', key],
@@ -51,133 +212,28 @@ export async function showKey(app, place, at, changed, isEditing = false) {
     ],
     { db },
   );
-  const refused = errorOf(type);
-  const past = historyButton(app, place, at, changed);
-  if (refused !== undefined || type === 'none') {
-    put(place, h('p.none', refused ?? [`There is no key ${shown(key)} now. `, past]));
-    return;
-  }
-  const kind = KINDS[type];
-  const counted = kind ?? UNLISTED[type];
-  const measure = type === DOCUMENT ? ['JSON.DEBUG', 'MEMORY'] : [counted?.length ?? 'STRLEN'];
-  const length = await run([...measure, key], { db });
-  const unit = counted?.unit;
-  /** @type {Write} */
-  const write = (commands, said, seen) =>
-    app.attempt(async () => {
-      await writeAll(commands, db, seen && { key, ...seen });
-      await showKey(app, place, at, changed, true);
-      toast(said);
-    });
-  const facts = [
+  return (
+    errorOf(type) ?? {
+      type,
+      ttlMs,
+      length: type === 'none' ? 0 : await run([...typeOf(type).measure, key], { db }),
+      ...(typeof memory === 'number' && { memory }),
+      ...(typeof encoding === 'string' && { encoding }),
+    }
+  );
+}
+
+/** @param {Facts} facts */
+function factsText({ encoding, length, memory, ttlMs, type }) {
+  if (type === 'none') return 'This key no longer exists.';
+  const { unit } = typeOf(type);
+  return [
     type,
     unit === undefined ? bytes(length) : some(length, unit),
-    typeof memory === 'number' ? `${bytes(memory)} in memory` : '',
-    errorOf(encoding) === undefined ? String(encoding) : '',
-    ttl >= 0 ? `TTL ${span(ttl / 1000)}` : 'no TTL',
-  ];
-  const link = copyButton(() => new URL(linkOf(db, key), location.href).href, 'Copy link');
-  const edit = h(
-    'button.small',
-    { id: 'edit', onclick: () => app.attempt(() => showKey(app, place, at, changed, !isEditing)) },
-    isEditing ? 'Done' : 'Edit',
-  );
-  const content = h('div.content', { id: 'content' });
-  const groups = h('div');
-  put(
-    place,
-    h(
-      'section.card',
-      { id: 'key' },
-      h('header', h('h2.mono', shown(key)), h('div.actions', link, past, app.mayWrite && edit)),
-      h('p.dim', facts.filter((fact) => fact !== '').join(' · ')),
-      isEditing ? changes(app, place, at, changed, write, ttl) : null,
-      groups,
-      content,
-    ),
-  );
-  const size = typeof memory === 'number' && length > 0 ? memory / length : 100;
-  if (kind !== undefined)
-    await showRows(
-      app,
-      content,
-      at,
-      kind,
-      Math.max(1, Math.min(STRETCH_MAX, Math.floor(STRETCH_BYTES / size))),
-      isEditing ? write : undefined,
-    );
-  else if (type === SUGGESTIONS) await showSuggestions(app, content, at, isEditing ? write : undefined);
-  else if (type === BLOOM_FILTER) await showFilter(app, content, at, isEditing ? write : undefined);
-  else if (type === DOCUMENT) await showDocument(app, content, at, length, isEditing ? write : undefined);
-  else await showText(app, content, at, length, isEditing ? write : undefined);
-  if (type === 'stream') await showGroups(groups, at);
-}
-
-/**
- * @param {import('./app.js').App} app @param {HTMLElement} place @param {Place} at @param {() => void} changed
- */
-export function historyButton(app, place, at, changed) {
-  const open = (/** @type {Place} */ key) => showKey(app, place, key, changed);
-  const onclick = () => app.attempt(() => showHistory(app, place, at, open, changed));
-  return h('button.small.history', { onclick }, 'History');
-}
-
-/**
- * @param {import('./api.js').Command[]} commands @param {number} db @param {import('./api.js').Seen | undefined} seen
- */
-export async function writeAll(commands, db, seen) {
-  for (const reply of await runAll(commands, { db, write: true, seen })) {
-    const error = errorOf(reply);
-    if (error !== undefined) throw new Refused(error);
-    if (reply === null) throw new Refused('This key no longer exists. Nothing was written.');
-  }
-}
-
-/**
- * Returns the actions that apply to keys of every type.
- * @param {import('./app.js').App} app @param {HTMLElement} place @param {Place} at
- * @param {() => void} changed @param {Write} write @param {number} ttl
- */
-function changes(app, place, { key, db }, changed, write, ttl) {
-  const seconds = h('input', { type: 'number', min: '1', placeholder: 'TTL, seconds', 'aria-label': 'TTL, seconds' });
-  const name = h('input', {
-    id: 'new-name',
-    placeholder: 'New name',
-    'aria-label': 'New name',
-    autocapitalize: 'none',
-    spellcheck: false,
-  });
-  const rename = () =>
-    app.attempt(async () => {
-      if (name['value'] === '') return;
-      if ((await run(['RENAMENX', key, name['value']], { db, write: true })) === 0)
-        throw new Refused(`The key ${name['value']} already exists. Nothing was renamed.`);
-      changed();
-      await showKey(app, place, { db, key: name['value'] }, changed, true);
-      toast('Renamed.');
-    });
-  return h(
-    'div.actions.edit',
-    seconds,
-    h(
-      'button',
-      { onclick: () => seconds['value'] !== '' && write([['EXPIRE', key, seconds['value']]], 'The TTL is set.') },
-      'Expire',
-    ),
-    ttl >= 0 ? h('button', { onclick: () => write([['PERSIST', key]], 'The TTL is removed.') }, 'Persist') : null,
-    name,
-    h('button', { id: 'rename', onclick: rename }, 'Rename'),
-    h(
-      'button.danger',
-      {
-        id: 'delete',
-        onclick: async () => {
-          if (!(await confirmed('Delete this key?', shown(key), 'Delete'))) return;
-          await write([['UNLINK', key]], 'Deleted.');
-          changed();
-        },
-      },
-      'Delete',
-    ),
-  );
+    memory === undefined ? undefined : `${bytes(memory)} in memory`,
+    encoding,
+    ttlMs >= 0 ? `TTL ${span(ttlMs / 1000)}` : 'no TTL',
+  ]
+    .filter((fact) => fact !== undefined)
+    .join(' · ');
 }

@@ -2,11 +2,12 @@
 import { errorOf, infoOf, run, runAll } from './api.js';
 import { DOCUMENT } from './document.js';
 import { h, icon, put } from './dom.js';
-import { foldersAlong, Listing } from './folders.js';
+import { foldersAlong, latin1Of, Listing } from './folders.js';
 import { count, short, shown, some, span } from './format.js';
-import { historyButton, showKey } from './key.js';
-import { linkedKey, linkOf } from './links.js';
-import { newKey } from './new-key.js';
+import { button, draftsIn, mayDrop } from './forms.js';
+import { KeyPane } from './key.js';
+import { addressOf, hashOf, linkOf } from './links.js';
+import { newTypesOf } from './new-key.js';
 import { searchOf } from './search.js';
 import { ownerOf } from './shard-facts.js';
 import { BLOOM_FILTER } from './filter.js';
@@ -28,9 +29,9 @@ const SEARCH_MS = 30_000;
 /** @param {import('./app.js').App} app */
 export function keys(app) {
   const { shard } = app.who;
-  const linked = linkedKey(location.hash);
+  const linked = addressOf(location.hash);
   /** The database being searched. An open key keeps its own database. */
-  let chosen = linked?.db ?? 0;
+  let chosen = linked.db;
   /** Number of keys in each database, if the user may see it. @type {Map<number, number>} */
   let sizes = new Map();
   /** @type {string | null} */
@@ -41,16 +42,17 @@ export function keys(app) {
   /** Name that is being searched for. @type {ReturnType<typeof searchOf>} */
   let wanted;
   /** Path of the open folder. A search by name covers all folders. */
-  let folder = '';
+  let { folder } = linked;
   /** Undefined during a search by name, whose results are flat. @type {Listing | undefined} */
   let listing;
-  /** Rows of the listed keys, in the order of the scan. @type {{ key: Bytes, row: HTMLElement }[]} */
-  let rows = [];
+  /** The listed keys by `latin1Of` their names, in the order of the scan. @type {Map<string, { at: Described, row: HTMLElement }>} */
+  const rows = new Map();
+  let isClosed = false;
   const trail = h('div.trail');
-  const list = h('ul.keys');
-  const more = h('button', { onclick: () => void app.attempt(() => search(false)) }, 'More keys');
+  const list = h('ul.keys', { tabIndex: -1 });
+  const more = button(app, 'button', { id: 'more-keys' }, 'More keys', () => search(false));
   const note = h('p.dim.note', { role: 'status' });
-  const value = h('div.value', h('p.none', 'Select a key to see its value.'));
+  const pane = new KeyPane(app, { changed: () => changed(), moved: () => showAddress() });
   const databases = h('select', {
     'aria-label': 'Database',
     onchange: () => {
@@ -102,7 +104,7 @@ export function keys(app) {
       wanted = searchOf(pattern['value']);
       cursor = '0';
       scanned = 0;
-      rows = [];
+      rows.clear();
       listing = wanted === undefined ? new Listing(folder) : undefined;
       draw();
     }
@@ -118,7 +120,7 @@ export function keys(app) {
     const [elsewhere] = isNew && wanted !== undefined ? await otherShardsOf(app, [wanted.key]) : [];
     if (own === searches && isNew && wanted !== undefined && elsewhere === undefined) await add([wanted.key], db, own);
     if (own !== searches) return;
-    const isThere = rows.length > 0;
+    const isThere = rows.size > 0;
     while (cursor !== null && !isPageFull() && Date.now() - startedMs < SEARCH_MS) {
       /** @type {[string, Bytes[]]} */
       const [next, names] = await run(
@@ -162,9 +164,10 @@ export function keys(app) {
               : 'No key matches.';
     // A deleted key is in no list, so its history is reached by its name.
     if (!isNew || wanted === undefined || isThere || wanted.match === wanted.key.trim()) return;
-    if (elsewhere === undefined)
-      note.append(` Was ${wanted.key} deleted? `, historyButton(app, value, { db, key: wanted.key }, changed));
-    else {
+    if (elsewhere === undefined) {
+      const past = await pane.historyButton({ db, key: wanted.key });
+      if (past && own === searches) note.append(` Was ${wanted.key} deleted? `, past);
+    } else {
       const link = h('a', { href: app.consoleOfShard(elsewhere, linkOf(0, wanted.key)) }, `shard ${elsewhere.name}`);
       note.append(` A key named ${wanted.key} belongs to `, link, '.');
     }
@@ -181,7 +184,8 @@ export function keys(app) {
     const there = await described(names, db);
     if (own !== searches) return;
     for (const one of there)
-      if (type['value'] === '' || type['value'] === one.type) rows.push({ key: one.key, row: keyRow(one) });
+      if (type['value'] === '' || type['value'] === one.type)
+        rows.set(latin1Of(one.key), { at: one, row: keyRow(one) });
     draw();
   };
 
@@ -191,14 +195,7 @@ export function keys(app) {
       'li',
       h(
         'button',
-        {
-          title: shown(one.key),
-          onclick: (/** @type {Event} */ event) => {
-            for (const other of list.querySelectorAll('[aria-current]')) other.removeAttribute('aria-current');
-            /** @type {HTMLElement} */ (event.currentTarget).setAttribute('aria-current', 'true');
-            void app.attempt(() => open(one));
-          },
-        },
+        { title: shown(one.key), onclick: () => void app.attempt(() => open({ db: one.db, key: one.key })) },
         h(`i.type.${one.type}`, one.type),
         h('span.mono', shown(one.key)),
         one.ttlMs >= 0 ? h('small', span(one.ttlMs / 1000)) : null,
@@ -207,7 +204,9 @@ export function keys(app) {
 
   const draw = () => {
     // A key that was alone in its folder may have got company.
-    rows = rows.filter(({ key }) => listing?.hides(key) !== true);
+    for (const [name, { at }] of rows) if (listing?.hides(at.key) === true) rows.delete(name);
+    // The results of a search keep their order, in which an exact match is first.
+    const listed = listing === undefined ? [...rows] : [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
     const folders = (listing?.folders ?? []).map(({ keys: size, name, path }) =>
       h(
         'li',
@@ -223,8 +222,9 @@ export function keys(app) {
     put(
       list,
       folders,
-      rows.map(({ row }) => row),
+      listed.map(([, { row }]) => row),
     );
+    showCurrent();
     const along =
       listing === undefined || folder === '' ? [] : [{ path: '', name: 'All keys' }, ...foldersAlong(folder)];
     put(
@@ -233,10 +233,38 @@ export function keys(app) {
     );
   };
 
-  /** @param {string} path */
+  const showCurrent = () => {
+    const current = pane.at && rows.get(latin1Of(pane.at.key));
+    for (const other of list.querySelectorAll('[aria-current]')) other.removeAttribute('aria-current');
+    if (current?.at.db === pane.at?.db) current?.row.firstElementChild?.setAttribute('aria-current', 'true');
+  };
+
+  const address = () => hashOf({ at: pane.at, db: chosen, folder });
+
+  /** Puts the open key into the URL, so that it can be copied or bookmarked. */
+  const showAddress = () => {
+    if (!isClosed) history.replaceState(null, '', address());
+    showCurrent();
+  };
+
+  /** Opens a folder as a new entry of the browser's history, so that Back leaves it. @param {string} path */
   const enter = (path) => {
     folder = path;
+    if (address() !== location.hash) history.pushState(null, '', address());
+    if (document.activeElement !== databases) list.focus({ preventScroll: true });
     void app.attempt(() => search(true));
+  };
+
+  /** Shows what the URL names, after Back, Forward or a link. */
+  const follow = async () => {
+    const { at, db, folder: path } = addressOf(location.hash);
+    if (db !== chosen || path !== folder) {
+      [chosen, folder] = [db, path];
+      pattern['value'] = '';
+      changed();
+    }
+    const isOpen = JSON.stringify([at?.db, at?.key]) === JSON.stringify([pane.at?.db, pane.at?.key]);
+    if (!isOpen) await open(at);
   };
 
   const changed = () =>
@@ -245,33 +273,21 @@ export function keys(app) {
       await search(true);
     });
 
-  /** @param {import('./key.js').Place} at */
+  /** @param {import('./key.js').Place | undefined} at */
   const open = async (at) => {
-    // Put the key into the URL, so that it can be copied or bookmarked, without reloading.
-    history.replaceState(null, '', linkOf(at.db, at.key));
-    await showKey(app, value, at, changed);
-    bringIntoView();
+    if (!(await pane.open(at))) showAddress();
+    else if (at !== undefined) bringIntoView();
   };
   /** Scrolls to the value on a narrow page, where it is below the list. */
-  const bringIntoView = () => innerWidth < 900 && value.scrollIntoView({ behavior: 'smooth' });
-  const make = h(
-    'button',
-    {
-      id: 'new',
-      onclick: () => {
-        put(
-          value,
-          newKey(app, chosen, (at) => {
-            changed();
-            void app.attempt(() => open(at));
-          }),
-        );
-        bringIntoView();
-        value.querySelector('input')?.focus({ preventScroll: true });
-      },
-    },
-    'New key',
-  );
+  const bringIntoView = () => innerWidth < 900 && pane.node.scrollIntoView({ behavior: 'smooth' });
+  const make = button(app, 'button', { id: 'new' }, 'New key', async () => {
+    await pane.openNew(chosen);
+    bringIntoView();
+    pane.node.querySelector('input')?.focus({ preventScroll: true });
+  });
+  /** Has the browser ask before a reload drops typed text. @param {Event} event */
+  const guard = (event) => pane.node.isConnected && draftsIn(pane.node).length > 0 && event.preventDefault();
+  addEventListener('beforeunload', guard);
 
   return {
     node: h(
@@ -279,7 +295,7 @@ export function keys(app) {
       h(
         'div.bar',
         h('h1', shard === '' ? 'Keys' : `Keys of shard ${shard}`),
-        h('div.actions', databases, app.mayWrite && make),
+        h('div.actions', databases, newTypesOf(app).length > 0 && make),
       ),
       h(
         'form.search',
@@ -293,15 +309,22 @@ export function keys(app) {
         type,
         h('button.main', { type: 'submit' }, 'Find'),
       ),
-      h('div.browser', h('div.card.found', trail, list, note, more), value),
+      h('div.browser', h('div.card.found', trail, list, note, more), pane.node),
     ),
     update: once(async () => {
-      await loadDatabases();
-      await search(true);
-      if (linked !== undefined) await open(linked);
+      // A linked key does not wait for the list, whose scan may be long.
+      const opened = linked.at === undefined || pane.at !== undefined ? undefined : pane.open(linked.at);
+      await Promise.all([opened, loadDatabases().then(() => search(true))]);
+      if (opened !== undefined) bringIntoView();
     }),
-    // Cancels a running search.
-    close: () => searches++,
+    follow: () => void app.attempt(follow),
+    mayLeave: () => mayDrop(pane.node),
+    close: () => {
+      isClosed = true;
+      // Cancel a running search.
+      searches++;
+      removeEventListener('beforeunload', guard);
+    },
   };
 }
 

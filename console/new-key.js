@@ -1,74 +1,61 @@
 // A form that creates a key, unless the name is taken.
-import { Refused, run } from './api.js';
-import { DOCUMENT } from './document.js';
-import { card, h, put, toast } from './dom.js';
-import { writeAll } from './key.js';
-import { KINDS } from './values.js';
+import { creation, NEW_TYPES } from './changes.js';
+import { card, h, put } from './dom.js';
+import { field, filledText, form, mayDrop, optionalTtlIn, submit, textArea, ttlField } from './forms.js';
+import { KINDS, rowFields } from './values.js';
+import { Writer } from './writes.js';
+
+/** @typedef {import('./app.js').App} App */
+
+/** Returns the types of which the user may make some key. @param {App} app */
+export const newTypesOf = (app) =>
+  NEW_TYPES.filter((type) => {
+    const { commands, seen } = creation('', type, []);
+    const needed = seen === undefined ? [] : ['WATCH', 'EXISTS', 'MULTI', 'EXEC'];
+    return app.may(...commands.map(([name]) => String(name)), ...needed);
+  });
+
+/** @param {string} type */
+function valueFields(type) {
+  const kind = KINDS[type];
+  if (kind !== undefined) return rowFields(kind);
+  const text = textArea('Value');
+  return { inputs: [text], read: () => [text['value']] };
+}
 
 /**
- * @param {import('./app.js').App} app @param {number} db @param {(at: import('./key.js').Place) => void} made
- * is called with its place
+ * @param {App} app @param {number} db
+ * @param {(at: import('./key.js').Place, maker: Element) => Promise<void>} made is called once the key is written
  */
 export function newKey(app, db, made) {
-  const name = h('input', {
-    id: 'name',
-    placeholder: 'Name',
-    'aria-label': 'Name',
-    autocapitalize: 'none',
-    spellcheck: false,
-    required: true,
-  });
+  const writer = new Writer(db);
+  const types = newTypesOf(app);
+  let [chosen = ''] = types;
+  let fields = valueFields(chosen);
+  const name = field('Name', { id: 'name' });
+  const seconds = ttlField('TTL, seconds (optional)');
+  const value = h('div.actions.fields', fields.inputs);
+  const onchange = async () => {
+    if (await mayDrop(value)) {
+      chosen = type['value'];
+      fields = valueFields(chosen);
+      put(value, fields.inputs);
+    } else type['value'] = chosen;
+  };
   const type = h(
     'select',
-    { id: 'type', 'aria-label': 'Type of the new key', onchange: () => choose() },
-    ['string', ...Object.keys(KINDS), DOCUMENT].map((one) => h('option', { value: one }, one)),
+    { id: 'type', 'aria-label': 'Type of the new key', onchange },
+    types.map((one) => h('option', { value: one }, one)),
   );
-  const seconds = h('input', {
-    type: 'number',
-    min: '1',
-    placeholder: 'TTL, seconds (optional)',
-    'aria-label': 'TTL, seconds (optional)',
-  });
-  const value = h('div.actions');
-  /** @type {(HTMLElement & Record<string, any>)[]} */
-  let inputs = [];
-  const choose = () => {
-    const fields = KINDS[type['value']]?.fields;
-    inputs =
-      fields === undefined
-        ? [h('textarea', { rows: 5, placeholder: 'Value', 'aria-label': 'Value' })]
-        : fields.map((field) => h('input', { placeholder: field, 'aria-label': field }));
-    put(value, inputs);
-  };
-  choose();
   const make = async () => {
-    const key = name['value'];
-    const values = inputs.map((input) => input['value']);
-    if ((await run(['EXISTS', key], { db })) !== 0)
-      throw new Refused(`The key ${key} already exists. Nothing was written.`);
-    const ends = seconds['value'] === '' ? [] : [['EXPIRE', key, seconds['value']]];
-    const set = type['value'] === DOCUMENT ? ['JSON.SET', key, '$'] : ['SET', key];
-    await writeAll([KINDS[type['value']]?.add(key, values) ?? [...set, values[0] ?? ''], ...ends], db, {
-      key,
-      read: ['EXISTS', key],
-      reply: 0,
-    });
-    toast('Written.');
-    made({ key, db });
+    const key = filledText(name);
+    await writer.write(creation(key, chosen, fields.read(), optionalTtlIn(seconds)));
+    for (const input of [name, seconds, ...fields.inputs]) input['value'] = '';
+    await made({ key, db }, value);
   };
+  const create = submit('button.main', { id: 'make' }, 'Create');
   return card(
     `New key in db ${db}`,
-    h(
-      'form.content',
-      {
-        onsubmit: (/** @type {Event} */ event) => {
-          event.preventDefault();
-          void app.attempt(make);
-        },
-      },
-      h('div.actions', name, type),
-      value,
-      h('div.actions', seconds, h('button.main', { type: 'submit', id: 'make' }, 'Create')),
-    ),
+    form(app, 'form.content', make, h('div.actions', name, type), value, h('div.actions', seconds, create)),
   );
 }

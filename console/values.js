@@ -1,32 +1,54 @@
-// Commands to read and change values of each type. Values are read in pages, never whole.
+// The types of collections, and how their rows are read and found. Values are read in pages, never whole.
+import { HASH, LIST, SET, SORTED_SET, STREAM } from './changes.js';
+import { field, filledText, invalid, scoreIn } from './forms.js';
+import { shown } from './format.js';
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {import('./api.js').Command} Command */
+/** @typedef {import('./forms.js').Control} Control */
+/** A field, an index, a member or an id, with its value or score. @typedef {{ name: Bytes, value?: Bytes, rank?: number }} Row */
+/** Start of a page: a cursor, an index or a bound of a range, or the one row to read. @typedef {string | number | { only: string }} From */
+/** A page of rows, and the start of the next page; null: there is none. @typedef {{ rows: Row[], next: From | null }} Stretch */
+/** @typedef {{ key: Bytes, isReversed: boolean, ask: (command: Command) => Promise<any> }} Source */
 /**
- * A page of rows, and the start of the next page; null: there is none.
- * @typedef {{ rows: Bytes[][], next: string | number |
- * null }} Stretch
- */
-/**
- * `one` reads a row's value, so that it can be shown before it is replaced. `ttls` reads the rows' remaining TTLs in
- * ms, and `expire` sets one.
+ * `orders` names the reversed order, which is shown first, and the stored one. `read` begins at the first row if `from`
+ * is undefined. `find` returns the start of a page with the row that was typed into `input`, if there is such a row.
+ * `fields` are the labels of a new row's fields, and `verb` is that of its button. `ttls` reads TTLs of rows in ms.
  * @typedef {{
- *   length: string, unit: string, heads: string[],
- *   read: (key: Bytes, from: string | number, count: number) => Command,
- *   rows: (reply: any, from: any, count: number) => Stretch,
- *   fields: string[],
- *   add: (key: Bytes, values: string[]) => Command,
- *   remove?: (key: Bytes, row: Bytes[]) => Command,
- *   one?: (key: Bytes, name: Bytes) => Command,
+ *   length: string, unit: string, heads: string[], orders?: [string, string],
+ *   read: (source: Source, from: From | undefined, count: number) => Promise<Stretch>,
+ *   finds: string, find: (source: Source, input: Control) => Promise<From | undefined>,
+ *   fields: string[], verb: string, changes: import('./changes.js').RowChanges,
  *   ttls?: (key: Bytes, names: Bytes[]) => Command,
- *   expire?: (key: Bytes, name: Bytes, seconds: string) => Command,
  * }} Kind
  */
 
-/** @param {Bytes[]} list @returns {Bytes[][]} */
-const pairs = (list) => Array.from({ length: list.length / 2 }, (_, i) => list.slice(2 * i, 2 * i + 2));
+export const SCORE = 'Score';
+/** Members shown above one that was found: its neighbours, and a margin for ranks that change meanwhile. */
+const NEIGHBOURS = 3;
+
+/** @param {Bytes[]} list @returns {Row[]} */
+const pairs = (list) =>
+  Array.from({ length: list.length / 2 }, (_, i) => ({ name: list[2 * i], value: list[2 * i + 1] }));
 /** @param {string} cursor */
 const after = (cursor) => (cursor === '0' ? null : cursor);
+/** @param {Row[]} rows @param {From} from @param {number} count @returns {Stretch} */
+const indexed = (rows, from, count) => ({ rows, next: rows.length < count ? null : Number(from) + count });
+
+/** Returns the fields of a stream's entry, a line for each. @param {Bytes[]} fields */
+export const entryText = (fields) =>
+  pairs(fields)
+    .map(({ name, value }) => `${shown(name)}: ${shown(value)}`)
+    .join('\n');
+
+/** @type {Kind['read']} */
+async function readEntries({ ask, isReversed, key }, from, count) {
+  const [command, first, last] = isReversed ? ['XREVRANGE', '+', '-'] : ['XRANGE', '-', '+'];
+  /** @type {[string, Bytes[]][]} */
+  const list = await ask([command, key, String(from ?? first), last, 'COUNT', count + 1]);
+  const rows = list.slice(0, count).map(([name, fields]) => ({ name, value: entryText(fields) }));
+  return { rows, next: list[count]?.[0] ?? null };
+}
 
 /** @type {Record<string, Kind>} */
 export const KINDS = {
@@ -34,67 +56,101 @@ export const KINDS = {
     length: 'HLEN',
     unit: 'fields',
     heads: ['Field', 'Value'],
-    read: (key, from, count) => ['HSCAN', key, from, 'COUNT', count],
-    rows: ([cursor, list]) => ({ rows: pairs(list), next: after(cursor) }),
+    async read({ ask, key }, from = 0, count) {
+      if (typeof from === 'object') {
+        const value = await ask(['HGET', key, from.only]);
+        return { rows: value === null ? [] : [{ name: from.only, value }], next: null };
+      }
+      const [cursor, list] = await ask(['HSCAN', key, from, 'COUNT', count]);
+      return { rows: pairs(list), next: after(cursor) };
+    },
+    finds: 'field',
+    find: async ({ ask, key }, { value: only }) => ((await ask(['HEXISTS', key, only])) === 1 ? { only } : undefined),
     fields: ['Field', 'Value'],
-    add: (key, [field = '', value = '']) => ['HSET', key, field, value],
-    remove: (key, [field = '']) => ['HDEL', key, field],
-    one: (key, field) => ['HGET', key, field],
+    verb: 'Set',
+    changes: HASH,
     ttls: (key, names) => ['HPTTL', key, 'FIELDS', names.length, ...names],
-    expire: (key, name, seconds) => ['HEXPIRE', key, seconds, 'FIELDS', 1, name],
   },
   list: {
     length: 'LLEN',
     unit: 'elements',
-    heads: ['Place', 'Element'],
-    read: (key, from, count) => ['LRANGE', key, from, Number(from) + count - 1],
-    rows: (list, from, count) => ({
-      rows: list.map((/** @type {Bytes} */ one, /** @type {number} */ i) => [String(Number(from) + i), one]),
-      next: list.length < count ? null : Number(from) + count,
-    }),
+    heads: ['Index', 'Element'],
+    async read({ ask, key }, from = 0, count) {
+      /** @type {Bytes[]} */
+      const list = await ask(['LRANGE', key, Number(from), Number(from) + count - 1]);
+      const rows = list.map((value, i) => ({ name: String(Number(from) + i), value }));
+      return indexed(rows, from, count);
+    },
+    finds: 'index',
+    async find({ ask, key }, input) {
+      if (!/^\s*-?\d+\s*$/.test(input['value'])) throw invalid(input, 'An index is a whole number; -1 is the last.');
+      const [typed, length] = [Number(input['value']), await ask(['LLEN', key])];
+      const index = typed < 0 ? length + typed : typed;
+      return index >= 0 && index < length ? index : undefined;
+    },
     fields: ['Element, at the end'],
-    add: (key, [value = '']) => ['RPUSH', key, value],
+    verb: 'Add',
+    changes: LIST,
   },
   set: {
     length: 'SCARD',
     unit: 'members',
     heads: ['Member'],
-    read: (key, from, count) => ['SSCAN', key, from, 'COUNT', count],
-    rows: ([cursor, list]) => ({ rows: list.map((/** @type {Bytes} */ one) => [one]), next: after(cursor) }),
+    async read({ ask, key }, from = 0, count) {
+      if (typeof from === 'object')
+        return { rows: (await ask(['SISMEMBER', key, from.only])) === 1 ? [{ name: from.only }] : [], next: null };
+      const [cursor, list] = await ask(['SSCAN', key, from, 'COUNT', count]);
+      return { rows: list.map((/** @type {Bytes} */ name) => ({ name })), next: after(cursor) };
+    },
+    finds: 'member',
+    find: async ({ ask, key }, { value: only }) => ((await ask(['SISMEMBER', key, only])) === 1 ? { only } : undefined),
     fields: ['Member'],
-    add: (key, [member = '']) => ['SADD', key, member],
-    remove: (key, [member = '']) => ['SREM', key, member],
+    verb: 'Add',
+    changes: SET,
   },
   zset: {
     length: 'ZCARD',
     unit: 'members',
-    heads: ['Member', 'Score'],
-    read: (key, from, count) => ['ZRANGE', key, from, Number(from) + count - 1, 'WITHSCORES'],
-    rows: (list, from, count) => ({ rows: pairs(list), next: list.length < 2 * count ? null : Number(from) + count }),
-    fields: ['Member', 'Score'],
-    add: (key, [member = '', score = '']) => ['ZADD', key, score, member],
-    remove: (key, [member = '']) => ['ZREM', key, member],
-    one: (key, member) => ['ZSCORE', key, member],
+    heads: ['Member', SCORE],
+    orders: ['Highest first', 'Lowest first'],
+    async read({ ask, isReversed, key }, from = 0, count) {
+      const range = [Number(from), Number(from) + count - 1, ...(isReversed ? ['REV'] : [])];
+      const rows = pairs(await ask(['ZRANGE', key, ...range, 'WITHSCORES']));
+      rows.forEach((row, i) => (row.rank = Number(from) + i + 1));
+      return indexed(rows, from, count);
+    },
+    finds: 'member',
+    async find({ ask, isReversed, key }, { value: member }) {
+      const rank = await ask([isReversed ? 'ZREVRANK' : 'ZRANK', key, member]);
+      return rank === null ? undefined : Math.max(0, rank - NEIGHBOURS);
+    },
+    fields: ['Member', SCORE],
+    verb: 'Set',
+    changes: SORTED_SET,
   },
   stream: {
     length: 'XLEN',
     unit: 'entries',
     heads: ['Id', 'Fields'],
-    read: (key, from, count) => ['XRANGE', key, from === 0 ? '-' : `(${from}`, '+', 'COUNT', count],
-    rows: (list, _from, count) => ({
-      rows: list.map((/** @type {[string, Bytes[]]} */ [id, fields]) => [
-        id,
-        pairs(fields)
-          .map(([name, value]) => `${text(name)}: ${text(value)}`)
-          .join('\n'),
-      ]),
-      next: list.length < count ? null : list.at(-1)[0],
-    }),
+    orders: ['Newest first', 'Oldest first'],
+    read: readEntries,
+    finds: 'id',
+    async find(source, input) {
+      const id = String(input['value']).trim();
+      if (!/^\d+(-\d+)?$/.test(id)) throw invalid(input, 'An id is a Unix time in ms, alone or with -number.');
+      return (await readEntries(source, id, 1)).rows.length === 0 ? undefined : id;
+    },
     fields: ['Field', 'Value'],
-    add: (key, [field = '', value = '']) => ['XADD', key, '*', field, value],
-    remove: (key, [id = '']) => ['XDEL', key, id],
+    verb: 'Add',
+    changes: STREAM,
   },
 };
 
-/** @param {Bytes | undefined} bytes */
-const text = (bytes) => (typeof bytes === 'object' ? `(${atob(bytes.base64).length} bytes)` : bytes);
+/** Returns the fields for a new row, and a function that checks and returns their values. @param {Kind} kind */
+export function rowFields({ fields }) {
+  const inputs = fields.map((label) => field(label));
+  /** @returns {string[]} */
+  const read = () =>
+    inputs.map((input, i) => (i === 0 ? filledText(input) : fields[i] === SCORE ? scoreIn(input) : input['value']));
+  return { inputs, read };
+}

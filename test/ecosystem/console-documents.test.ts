@@ -77,6 +77,7 @@ test('a document is a tree of exact text that opens by keyboard, and a small one
   await browser.click('#save');
   await browser.sees('Another client has changed this', '.toast');
   await browser.click('#edit', 'Done');
+  await browser.click('#confirm', 'Discard');
   await browser.sees('$ "theirs"', '.tree');
 
   await browser.click('#new');

@@ -21,6 +21,9 @@ const CHANGES_MAX = 200;
 const TEXT_CHARS_MAX = 1000;
 /** Largest value that passes through the node. */
 const VALUE_BYTES_MAX = 8 * MiB;
+/** Limits of what the page shows of a past value. */
+const SHOWN_ELEMENTS_MAX = 1000;
+const SHOWN_BYTES_MAX = MiB;
 const PROGRESS_EVERY_MS = 100;
 
 const warn = (text: string): void => void process.stderr.write(`${text}\n`);
@@ -56,7 +59,10 @@ async function answer(
       notify({ kind: 'progress', phase, done, total });
     },
   };
-  return question.kind === 'changes' ? changesOf(question, choice, order, auditFile) : valueOf(question, choice, order);
+  if (question.kind === 'changes') return changesOf(question, choice, order, auditFile);
+  const { machine } = await pastState(choice, { ...order, target: { kind: 'index', index: question.index } });
+  const keys = new PastKeys(machine.keyspace, question.db, 0);
+  return question.kind === 'content' ? contentOf(question.key, keys) : valueOf(question, keys);
 }
 
 async function changesOf(
@@ -95,13 +101,30 @@ async function changesOf(
   };
 }
 
-async function valueOf(
-  { db, index, key, ttlSeconds }: ReplayQuestion & { kind: 'value' },
-  choice: StoreChoice,
-  order: Omit<PastOrder, 'target'>,
-): Promise<ReplayAnswer> {
-  const { keyspace } = (await pastState(choice, { ...order, target: { kind: 'index', index } })).machine;
-  const keys = new PastKeys(keyspace, db, 0);
+function contentOf(key: Uint8Array, keys: PastKeys): ReplayAnswer {
+  const h = keys.find(key);
+  if (h === 0) return { kind: 'content', type: 'none', summary: '', elements: [], isWhole: true };
+  /** Negative once a part has been cut. */
+  let bytesLeft = SHOWN_BYTES_MAX;
+  const copy = (bytes: Uint8Array): Uint8Array => {
+    const part = Uint8Array.from(bytes.subarray(0, Math.max(0, bytesLeft)));
+    bytesLeft -= bytes.length;
+    return part;
+  };
+  const elements: Uint8Array[][] = [];
+  let isWhole = true;
+  for (const parts of keys.elements(h, copy)) {
+    isWhole = bytesLeft >= 0 && elements.length < SHOWN_ELEMENTS_MAX;
+    // The first element is shown even if it was cut, as a long string is.
+    if (isWhole || elements.length === 0) elements.push(parts);
+    if (!isWhole) break;
+  }
+  const summary = keys.describe(h, Date.now());
+  return { kind: 'content', type: keys.keyspace.typeName(h), summary, elements, isWhole };
+}
+
+function valueOf({ index, key, ttlSeconds }: ReplayQuestion & { kind: 'value' }, keys: PastKeys): ReplayAnswer {
+  const { keyspace } = keys;
   if (keys.find(key) === 0) return refusal('The key did not exist then. Nothing was written.');
   const revival = keys.revive(key, ttlSeconds, Date.now());
   if (revival === 'key') return refusal('The key has expired since. Give it a new TTL, or 0 for none.');

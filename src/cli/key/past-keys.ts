@@ -91,22 +91,28 @@ export class PastKeys {
 
   /** Yields a line for each element: a field and its value, a score and its member, an entry of a stream. */
   *lines(h: Handle): Generator<string> {
-    const values = this.keyspace.values(this.keyspace.type(h));
-    if (values.text !== undefined) {
-      yield argText(values.text(h));
+    for (const parts of this.elements(h, argText)) yield parts.join(' ');
+  }
+
+  /** Yields the parts of each element, or a text as one part. The bytes are valid only while `convert` runs. */
+  *elements<Part>(h: Handle, convert: (bytes: Uint8Array) => Part): Generator<Part[]> {
+    const text = this.string(h);
+    if (text !== undefined) {
+      yield [convert(text)];
       return;
     }
-    let args: string[] = [];
+    const values = this.keyspace.values(this.keyspace.type(h));
+    let args: Part[] = [];
     for (const part of values.elements(h)) {
       // The entries of a stream vary in length, and begin with their id.
       const isFirst = values.partsOfElement === 0 ? part instanceof IdText : args.length === values.partsOfElement;
       if (isFirst && args.length > 0) {
-        yield args.join(' ');
+        yield args;
         args = [];
       }
-      args.push(argText(part.bytes.subarray(part.start, part.end)));
+      args.push(convert(part.bytes.subarray(part.start, part.end)));
     }
-    if (args.length > 0) yield args.join(' ');
+    if (args.length > 0) yield args;
   }
 
   #hasExpired(h: Handle, nowMs: number): boolean {

@@ -17,8 +17,9 @@ import { History, type HistoryFile } from './history.ts';
 import { answerHotKeys, type HotKeysHost, watchHotKeys } from './hot-keys.ts';
 import { jsonOf, commandFromJson } from './json-replies.ts';
 import { KeyHistory, type StartReplay } from './key-history.ts';
+import { KeyWrites } from './key-write.ts';
 import type { ArgList } from './local-client.ts';
-import { type Login, Logins, type Seen } from './logins.ts';
+import { type Login, Logins } from './logins.ts';
 import { REQUEST_ID_CHARS_MAX } from './recent-answers.ts';
 import { SAMPLE_FIELDS } from './samples.ts';
 import { slowCommands } from './slow-commands.ts';
@@ -77,8 +78,6 @@ interface Question {
   readonly db: number;
   readonly write: boolean;
   readonly commands: readonly ArgList[];
-  /** Value shown before: the commands run only if it is unchanged. */
-  readonly seen: Seen | undefined;
 }
 
 export class Console implements HttpApp {
@@ -86,12 +85,14 @@ export class Console implements HttpApp {
   readonly #logins: Logins;
   readonly #history: History;
   readonly #keyHistory: KeyHistory;
+  readonly #keyWrites: KeyWrites;
 
   constructor(options: ConsoleOptions) {
     this.#options = options;
     this.#logins = new Logins(options.server, options.events);
     this.#history = new History(options.server, options.historyFile);
     this.#keyHistory = new KeyHistory(options.server, options.startReplay);
+    this.#keyWrites = new KeyWrites(options.server);
     this.#history.start(() => this.#logins.cron());
     const { questions } = options.server;
     questions.answerWith(SAMPLES, (query) => this.#samples(new URLSearchParams(query)));
@@ -221,19 +222,6 @@ export class Console implements HttpApp {
         const found = await watchHotKeys(login.account, server);
         return typeof found === 'string' ? json(403, { error: found }) : json(200, found);
       }
-      case 'POST key-history':
-      case 'POST bring-back': {
-        const action = name === 'key-history' ? 'changes' : 'bringBack';
-        const readOnly = action === 'bringBack' ? this.#readOnly : undefined;
-        if (readOnly !== undefined) return json(400, { error: `Bringing a key back writes, and ${readOnly}.` });
-        const [status, body] = await this.#keyHistory[action](login, objectOf(request.body) ?? {});
-        return json(status, body);
-      }
-      case 'GET replay':
-        return json(200, this.#keyHistory.progress(login));
-      case 'POST replay-stop':
-        this.#keyHistory.stop(login);
-        return json(200, {});
       case 'GET directives':
         return json(
           200,
@@ -269,6 +257,33 @@ export class Console implements HttpApp {
           : {};
         return json(200, { ...this.#samples(query), ...others });
       }
+      default:
+        return this.#answerKeyBrowser(login, request, name);
+    }
+  }
+
+  async #answerKeyBrowser(login: Login, request: HttpRequest, name: string): Promise<HttpAnswer | undefined> {
+    const body = objectOf(request.body) ?? {};
+    const readOnly = this.#readOnly;
+    switch (`${request.method} ${name}`) {
+      case 'POST may':
+        return json(...this.#keyWrites.may(login, body));
+      case 'GET write-id':
+        return json(200, this.#keyWrites.newId(login));
+      case 'POST write':
+        return json(...(await this.#keyWrites.write(login, body, readOnly)));
+      case 'POST key-history':
+        return json(...(await this.#keyHistory.changes(login, body)));
+      case 'POST past-value':
+        return json(...(await this.#keyHistory.content(login, body)));
+      case 'POST bring-back':
+        if (readOnly !== undefined) return json(400, { error: `Bringing a key back writes, and ${readOnly}.` });
+        return json(...(await this.#keyHistory.bringBack(login, body)));
+      case 'GET replay':
+        return json(200, this.#keyHistory.progress(login));
+      case 'POST replay-stop':
+        this.#keyHistory.stop(login);
+        return json(200, {});
       default:
         return undefined;
     }
@@ -336,21 +351,13 @@ export class Console implements HttpApp {
   async #run(login: Login, body: Readonly<Record<string, unknown>> | undefined): Promise<HttpAnswer> {
     const question = questionOf(body);
     if (typeof question === 'string') return json(400, { error: question });
-    const { commands, db, seen, write } = question;
+    const { commands, db, write } = question;
     const { table } = this.#options.server;
     const noWrites = this.#readOnly ?? (write ? undefined : NOT_ALLOWED);
-    const errors = [
-      ...commands.map((args) => commandError(table, args, noWrites)),
-      seen && commandError(table, seen.read, NOT_ALLOWED),
-    ];
-    const error = errors.find((one) => one !== undefined);
+    const error = commands.map((args) => commandError(table, args, noWrites)).find((one) => one !== undefined);
     if (error !== undefined) return json(400, { error });
     try {
-      const replies = await (seen === undefined ? login.ask(commands, db) : login.askIfSeen(seen, commands, db));
-      if (replies === undefined)
-        return json(409, {
-          error: 'Another client has changed this. Nothing was written: review the current value first.',
-        });
+      const replies = await login.ask(commands, db);
       return json(200, { replies: replies.map(jsonOf) });
     } catch (thrown) {
       return json(login.isOver ? 401 : 413, { error: (thrown as Error).message });
@@ -359,27 +366,13 @@ export class Console implements HttpApp {
 }
 
 function questionOf(body: Readonly<Record<string, unknown>> | undefined): Question | string {
-  const { commands, db = 0, seen, write = false } = body ?? {};
+  const { commands, db = 0, write = false } = body ?? {};
   if (!Array.isArray(commands) || commands.length === 0 || commands.length > COMMANDS_MAX)
     return `A request must have 1 to ${COMMANDS_MAX} commands.`;
   const parsed = commands.map(commandFromJson);
   if (!parsed.every((one) => one !== undefined)) return 'A command must be a list of strings.';
   if (typeof db !== 'number' || !Number.isInteger(db) || db < 0) return 'A database must be a whole number.';
-  const known = seen === undefined ? undefined : seenOf(seen);
-  return known === null
-    ? 'A precondition must be a key, a read command, and its reply.'
-    : { db, write: write === true, commands: parsed, seen: known };
-}
-
-/** Returns null for an invalid value. */
-function seenOf(json: unknown): Seen | null {
-  const { key, read, reply } = typeof json === 'object' && json !== null ? (json as Record<string, unknown>) : {};
-  const [name] = commandFromJson([key]) ?? [];
-  const args = commandFromJson(read);
-  const text = JSON.stringify(reply);
-  return name === undefined || args === undefined || reply === undefined
-    ? null
-    : { key: name, read: args, isSame: (now) => JSON.stringify(jsonOf(now)) === text };
+  return { db, write: write === true, commands: parsed };
 }
 
 function objectOf(body: Uint8Array): Readonly<Record<string, unknown>> | undefined {

@@ -1,12 +1,12 @@
-// Shows the past changes of a key in the console, and brings back a past value. Another process replays the archive
-// for both; this file decides what the user may see, and writes as that user.
+// Shows the past changes and values of a key in the console, and brings a value back. Another process replays the
+// archive for each; this file decides what the user may see, and writes as that user.
 //
 // What must hold: at most one replay runs on a node. A user sees the past only of keys that it may DUMP now.
 import { isCount } from '../../base/checks.ts';
 import { errorText } from '../../base/errors.ts';
-import { denialOf, scopeIn } from '../../commands/acl/denials.ts';
 import type { ServerHost } from '../host.ts';
-import { argsOf, commandFromJson } from './json-replies.ts';
+import { commandFromJson, textOrBytes } from './json-replies.ts';
+import { type Answer, type Body, denialFor } from './key-write.ts';
 import type { ArgList } from './local-client.ts';
 import type { Login } from './logins.ts';
 
@@ -19,6 +19,7 @@ interface PastKey {
 
 export type ReplayQuestion =
   | (PastKey & { readonly kind: 'changes'; readonly fromMs: number })
+  | (PastKey & { readonly kind: 'content'; readonly index: number })
   | (PastKey & { readonly kind: 'value'; readonly index: number; readonly ttlSeconds: number | undefined });
 
 export interface PastChange {
@@ -31,7 +32,20 @@ export interface PastChange {
   readonly sender: string;
 }
 
+/** Beginning of a past value, for people to read. */
+export interface PastContent {
+  readonly kind: 'content';
+  /** Name that TYPE replies; `none` if the key did not exist. */
+  readonly type: string;
+  /** Type, size and deadline in words. */
+  readonly summary: string;
+  /** The parts of each element. A string or a document is one element of one part. */
+  readonly elements: readonly (readonly Uint8Array[])[];
+  readonly isWhole: boolean;
+}
+
 export type ReplayAnswer =
+  | PastContent
   | {
       readonly kind: 'changes';
       /** Newest first. */
@@ -64,9 +78,6 @@ export interface Replay {
 }
 
 export type StartReplay = (question: ReplayQuestion) => Replay;
-
-type Body = Readonly<Record<string, unknown>>;
-type Answer = readonly [status: number, body: object];
 
 /** Longest TTL: about 300 years. */
 const TTL_SECONDS_MAX = 1e10;
@@ -115,6 +126,15 @@ export class KeyHistory {
     return [200, { ...answer, changes }];
   }
 
+  async content(login: Login, { db, key: name, index }: Body): Promise<Answer> {
+    const key = bytesOf(name);
+    if (key === undefined || !isCount(db) || !isCount(index))
+      return failure(400, 'A past value needs a database, a key and an entry of the log.');
+    const answer = await this.#replay(login, { kind: 'content', db, key, index, liveIndex: this.#liveIndex });
+    if (!('elements' in answer)) return answer as Answer;
+    return [200, { ...answer, elements: answer.elements.map((parts) => parts.map(textOrBytes)) }];
+  }
+
   async bringBack(login: Login, { db, key: name, as = name, index, replace, ttl }: Body): Promise<Answer> {
     const [key, other] = [bytesOf(name), bytesOf(as)];
     if (key === undefined || other === undefined || !isCount(db) || !isCount(index))
@@ -133,7 +153,7 @@ export class KeyHistory {
       if (reply?.kind !== 'error') return [200, { expiredFields }];
       return reply.text.startsWith('BUSYKEY') ? EXISTS : failure(409, reply.text);
     } catch (thrown) {
-      return failure(login.isOver ? 401 : 413, errorText(thrown));
+      return failure(409, `UNCERTAIN ${errorText(thrown)}`);
     }
   }
 
@@ -171,9 +191,7 @@ export class KeyHistory {
     return refused === undefined ? undefined : failure(403, refused);
   }
 
-  #refusal({ account }: Login, command: ArgList, db: number): string | undefined {
-    const { engine, table } = this.#server;
-    const args = argsOf(command);
-    return denialOf(account, table, table.lookup(args)!, args, 'toplevel', scopeIn(engine.machine, db))?.text;
+  #refusal(login: Login, command: ArgList, db: number): string | undefined {
+    return denialFor(this.#server, login, command, db);
   }
 }

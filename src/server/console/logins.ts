@@ -60,29 +60,11 @@ export class Login {
 
   /** Runs commands with no others between them. If the database is refused, none runs, and each gets that error. */
   ask(commands: readonly ArgList[], db = 0): Promise<readonly RespValue[]> {
-    return this.#inTurn(db, commands, (client) => client.ask(commands));
+    return this.inTurn(db, commands, (client) => client.ask(commands));
   }
 
-  /** Runs commands as one transaction if the value is unchanged; otherwise returns undefined. */
-  askIfSeen(
-    { key, read, isSame }: Seen,
-    commands: readonly ArgList[],
-    db: number,
-  ): Promise<readonly RespValue[] | undefined> {
-    return this.#inTurn<readonly RespValue[] | undefined>(db, commands, async (client) => {
-      const [watched, value] = await client.ask([['WATCH', key], read]);
-      if (watched?.kind === 'error') return commands.map(() => watched);
-      if (value === undefined || !isSame(value)) return undefined;
-      const replies = await client.ask([['MULTI'], ...commands, ['EXEC']]);
-      const executed = replies.at(-1)!;
-      if (executed.kind === 'array') return executed.items;
-      return executed.kind === 'error'
-        ? replies.slice(1, -1).map((reply) => (reply.kind === 'error' ? reply : executed))
-        : undefined;
-    });
-  }
-
-  #inTurn<Result>(
+  /** Lends the connection to `ask`. If the database is refused, returns that error for each of `commands` instead. */
+  inTurn<Result>(
     db: number,
     commands: readonly ArgList[],
     ask: (client: LocalClient) => Promise<Result>,
@@ -120,12 +102,6 @@ export class Login {
     this.#client.destroy();
     this.#own.destroy();
   }
-}
-
-export interface Seen {
-  readonly key: ArgList[number];
-  readonly read: ArgList;
-  readonly isSame: (reply: RespValue) => boolean;
 }
 
 type Place = Pick<LocalClient, 'remoteAddr' | 'localAddr' | 'isLoopback'>;

@@ -1,11 +1,12 @@
 // The console's questions and answers, on a real server whose time stands still: who is let in, what is refused, and
 // that all runs as the user.
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { MACHINE_VERSION } from '../../../src/base/machine-version.ts';
 import type { HttpAnswer, HttpRequest } from '../../../src/base/interfaces/http.ts';
 import { Console } from '../../../src/server/console/console.ts';
 import type { HistoryFile } from '../../../src/server/console/history.ts';
 import type { ReplayAnswer, StartReplay } from '../../../src/server/console/key-history.ts';
+import { ATTEMPTS_MAX } from '../../../src/server/console/key-write.ts';
 import { ANSWER_BYTES_MAX } from '../../../src/server/console/local-client.ts';
 import { LOGIN_IDLE_MS_MAX, LOGINS_MAX, TRIES_MAX, TRIES_MS } from '../../../src/server/console/logins.ts';
 import {
@@ -101,6 +102,9 @@ const run = async (cookie: Headers, commands: unknown[], more: object = {}): Pro
   return json['replies'] ?? json['error'];
 };
 
+const write = async (cookie: Headers, commands: unknown[], more: object = {}): Promise<Record<string, unknown>> =>
+  (await ask('write', { db: 0, commands, ...more }, cookie)).json;
+
 const admin = (...commands: string[]): void => {
   const client = node.connect();
   for (const command of commands) {
@@ -168,7 +172,7 @@ test('a user with rules about databases reaches only those, and still gets what 
   expect(await run(ada, [['PING']])).toEqual(['PONG']);
   expect(await run(ada, [['SCAN', 0]])).toEqual(refused);
   const seen = { key: 'a', read: ['GET', 'a'], reply: 'zero' };
-  expect(await run(ada, [['DEL', 'a']], { write: true, seen })).toEqual(refused);
+  expect(await write(ada, [['DEL', 'a']], { seen })).toEqual({ outcome: 'refused', ...refused[0] });
 });
 
 test('a write runs where it is asked for, and what needs a connection of its own does not run', async () => {
@@ -212,7 +216,8 @@ test('a command that writes under another name is known as a write, also as a pr
   const once = ['HOLDFAST', 'ONCE', `${Math.floor(node.clock.wallMs())}-a`, 'DEL', 'k'];
   for (const command of [once, ['HOLDFAST', 'FOLLOW', '127.0.0.1:1', 'FLUSH'], ['MEMCACHED', 'REMOVE', 'k']]) {
     expect(await run(cookie, [command])).toMatch(/writes, and this request does not allow writes/);
-    expect(await run(cookie, [['PING']], { seen: { key: 'k', read: command, reply: 1 } })).toMatch(/ writes, /);
+    const seen = { key: 'k', read: command, reply: 1 };
+    expect((await write(cookie, [['PING']], { seen }))['error']).toMatch(/ writes, /);
   }
   expect(await run(cookie, [['HOLDFAST', 'SHARDLOGIN']])).toMatch(/needs a connection of its own/);
   expect(await run(cookie, [once], { write: true })).toEqual([1]);
@@ -250,38 +255,88 @@ test('a transaction that a question leaves open ends with it', async () => {
 test('a value that was changed meanwhile is not overwritten, and the user is told', async () => {
   const cookie = await logIn();
   admin('SET a old', 'SET b 1');
-  const write = (reply: unknown, ...commands: unknown[]): Promise<unknown> =>
-    run(cookie, commands, { write: true, seen: { key: 'a', read: ['GET', 'a'], reply } });
-  expect(await write('old', ['SET', 'a', 'new'], ['STRLEN', 'a'])).toEqual(['OK', 3]);
-  expect(await write('old', ['SET', 'a', 'newer'])).toMatch(/has changed this/);
-  expect(await write('new', ['SET', 'a'])).toEqual([{ error: expect.stringContaining('wrong number') as string }]);
-  // Between the look and the write.
-  const client = node.connect();
-  const racing = page.answer({
-    method: 'POST',
-    path: '/console/run',
-    query: new URLSearchParams(),
-    headers: { host: '127.0.0.1:8379', 'content-type': 'application/json', ...cookie },
-    body: Buffer.from(
-      JSON.stringify({
-        commands: [['SET', 'a', 'lost?']],
-        write: true,
-        seen: { key: 'a', read: ['GET', 'a'], reply: 'new' },
-      }),
-    ),
-    remoteAddr: '127.0.0.1:50000',
-    localAddr: '127.0.0.1:8379',
-    isLoopback: true,
+  const seen = (reply: unknown): object => ({ seen: { key: 'a', read: ['GET', 'a'], reply } });
+  const both = [
+    ['SET', 'a', 'new'],
+    ['STRLEN', 'a'],
+  ];
+  expect(await write(cookie, both, seen('old'))).toEqual({ outcome: 'ran', replies: ['OK', 3] });
+  expect(await write(cookie, [['SET', 'a', 'newer']], seen('old'))).toEqual({ outcome: 'changed', now: 'new' });
+  const racing = writeRacing(cookie, { commands: [['SET', 'a', 'lost?']], ...seen('new') }, ['SET a theirs']);
+  expect(await racing).toEqual({ outcome: 'changed', now: 'theirs' });
+  expect(await run(cookie, [['GET', 'a']])).toEqual(['theirs']);
+  expect((await ask('write', { db: 0, commands: [['SET', 'a', '1']], seen: { key: 'a' } }, cookie)).status).toBe(400);
+});
+
+/** Sends a write, and has another client run one of `theirs` between each check and its transaction. */
+async function writeRacing(cookie: Headers, body: object, theirs: string[]): Promise<unknown> {
+  const other = node.connect();
+  const real = node.server.data.bind(node.server);
+  const spy = vi.spyOn(node.server, 'data').mockImplementation((socket, bytes) => {
+    if (theirs.length > 0 && Buffer.from(bytes).includes('MULTI')) other.send(theirs.shift()!);
+    real(socket, bytes);
   });
-  await Promise.resolve().then(() => client.send('SET a theirs'));
-  const { status } = await settled(racing);
-  expect([status, await run(cookie, [['GET', 'a']])]).toEqual([409, ['theirs']]);
-  expect((await ask('run', { commands: [['SET', 'a', '1']], write: true, seen: { key: 'a' } }, cookie)).status).toBe(
-    400,
-  );
-  expect(await run(cookie, [['GET', 'a']], { seen: { key: 'a', read: ['DEL', 'a'], reply: 1 } })).toMatch(
-    /writes, and this request does not allow writes/,
-  );
+  const answer = await write(cookie, [], body);
+  spy.mockRestore();
+  expect(theirs).toEqual([]);
+  return answer;
+}
+
+test('a write is tried again if another part of its key changes, but not for ever', async () => {
+  const cookie = await logIn();
+  await write(cookie, [['HSET', 'h', 'f', 'old']]);
+  const body = { commands: [['HSET', 'h', 'f', 'new']], seen: { key: 'h', read: ['HGET', 'h', 'f'], reply: 'old' } };
+  const others = (count: number): string[] => Array.from({ length: count }, () => 'HINCRBY h n 1');
+  expect(await writeRacing(cookie, body, others(ATTEMPTS_MAX))).toEqual({ outcome: 'busy' });
+  expect(await writeRacing(cookie, body, others(ATTEMPTS_MAX - 1))).toEqual({ outcome: 'ran', replies: [0] });
+});
+
+test('a write with an id runs once, as one command or as a transaction', async () => {
+  const cookie = await logIn();
+  for (const commands of [
+    [['INCR', 'n']],
+    [
+      ['INCR', 'n'],
+      ['INCR', 'n'],
+    ],
+  ]) {
+    const { json: id } = await ask('write-id', undefined, cookie);
+    const first = await write(cookie, commands, id);
+    expect(first['outcome']).toBe('ran');
+    expect(await write(cookie, commands, id)).toEqual(first);
+  }
+  expect(await run(cookie, [['GET', 'n']])).toEqual(['3']);
+});
+
+test('a write that the node has logged and cannot settle has an unknown outcome', async () => {
+  const cookie = await logIn();
+  const stalled = vi.spyOn(node, 'commitAll').mockImplementation(() => {
+    if (node.proposals.length > 0) node.state('follower', 0, 2);
+    node.clock.pass(100);
+    return [];
+  });
+  expect(await write(cookie, [['INCR', 'n']])).toMatchObject({ outcome: 'unknown' });
+  stalled.mockRestore();
+});
+
+test('a user without the right to transactions may make only writes of one command, and none runs by halves', async () => {
+  admin('ACL SETUSER app on >pw +set ~app:*');
+  const app = await logIn('app', 'pw');
+  const [own, foreign] = [
+    ['SET', 'app:1', 'v'],
+    ['SET', 'other', 'v'],
+  ];
+  const writes = [[own], [foreign], [own, own], [['SET']]].map((commands) => ({ commands }));
+  expect((await ask('may', { db: 0, writes }, app)).json).toEqual({ allowed: [true, false, false, false] });
+  expect((await ask('write-id', undefined, app)).json).toEqual({});
+  expect(await write(app, [own, own])).toMatchObject({ outcome: 'refused' });
+  expect(
+    await run(await logIn(), [
+      ['EXISTS', 'app:1'],
+      ['ACL', 'LOG'],
+    ]),
+  ).toEqual([0, []]);
+  expect(await write(app, [own])).toEqual({ outcome: 'ran', replies: ['OK'] });
 });
 
 test('an answer that is too long costs no more than itself', async () => {
@@ -571,6 +626,7 @@ test("a key's history is replayed for one user at a time, and shows what that us
   admin('ACL SETUSER app on >pw ~app:* +@read');
   const [root, app] = [await logIn(), await logIn('app', 'pw')];
   expect((await ask('key-history', { ...question, key: 'secret' }, app)).status).toBe(403);
+  expect((await ask('past-value', { ...question, key: 'secret', index: 5 }, app)).status).toBe(403);
   expect((await ask('bring-back', { ...question, index: 5 }, app)).status).toBe(403);
   expect((await ask('key-history', { ...question, db: 16 }, root)).status).toBe(400);
   expect((await ask('key-history', { key: 'app:1' }, root)).status).toBe(400);
@@ -630,6 +686,7 @@ test('a standby tells every user that it is one, and runs no write even if the p
   const refusal = 'writes, and this cluster is read-only: its primary is at a:6379.';
   for (const command of ['SET k 2', 'FLUSHALL', 'ACL DELUSER ada', 'EVAL return 0'])
     expect(await run(cookie, [command.split(' ')], { write: true }), command).toContain(refusal);
+  expect((await write(cookie, [['SET', 'k', '2']]))['error']).toContain(refusal);
   expect((await ask('bring-back', { db: 0, key: 'k', index: 1 }, cookie)).json['error']).toContain(refusal);
   expect(await run(cookie, [['GET', 'k']], { write: true })).toEqual(['1']);
 });

@@ -1,0 +1,80 @@
+// Sends the key browser's changes to the node (src/server/console/key-write.ts), and asks which the user may make.
+import { ask, kindly, query, refusal, Refused, Unknown } from './api.js';
+import { confirmed, toast } from './dom.js';
+
+/** @typedef {import('./changes.js').Change} Change */
+
+/** Longest wait for a write. It outlasts a change of leader, after which the node knows the outcome. */
+const WRITE_MS_MAX = 30_000;
+const BUSY = 'Other clients write to this key too often to check that the value is still the one shown.';
+
+/** The precondition of a write does not hold. */
+export class Changed extends Refused {
+  /** @param {string} message @param {any} now the reply that its read gives instead */
+  constructor(message, now) {
+    super(message);
+    this.now = now;
+  }
+}
+
+/**
+ * Returns the names of those that the user has the rights to.
+ * @param {number} db @param {Record<string, Pick<Change, 'commands' | 'seen'>>} changes @returns {Promise<Set<string>>}
+ */
+export async function allowedOf(db, changes) {
+  const { allowed } = await query('may', { db, writes: Object.values(changes) });
+  return new Set(Object.keys(changes).filter((_, i) => allowed[i]));
+}
+
+export class Writer {
+  #db;
+  /**
+   * The last write, while its outcome is unknown. If the user repeats it, it gets the same id and so counts once.
+   * @type {{ text: string, id: string | undefined } | undefined}
+   */
+  #doubted;
+
+  /** @param {number} db */
+  constructor(db) {
+    this.#db = db;
+  }
+
+  /**
+   * Makes a change, tells the user, and returns the replies. Throws unless the change was made.
+   * @param {Change} change @returns {Promise<any[]>}
+   */
+  async write(change) {
+    const { commands, seen, said } = change;
+    const text = JSON.stringify(commands);
+    const earlier = this.#doubted?.text === text ? this.#doubted : undefined;
+    const { id } = earlier ?? (await ask('write-id'));
+    this.#doubted = { text, id };
+    const answer = await ask('write', { db: this.#db, id, commands, seen }, WRITE_MS_MAX);
+    if (answer.outcome === 'unknown') throw new Unknown(answer.error.replace(/^(UNCERTAIN|DONE) /, ''));
+    // A repetition that does not run says nothing about the attempt before it. An expired id can't help any more.
+    this.#doubted = answer.outcome === 'ran' || answer.error?.startsWith('IDEXPIRED') ? undefined : earlier;
+    const nothing = earlier === undefined ? 'Nothing was written.' : 'Your earlier attempt may have been written.';
+    switch (answer.outcome) {
+      case 'ran': {
+        const failed = answer.replies.find((/** @type {any} */ reply) => reply?.error !== undefined);
+        if (failed !== undefined) throw refusal(failed.error);
+        toast(said(answer.replies));
+        return answer.replies;
+      }
+      case 'changed':
+        throw new Changed(`${seen?.failure(answer.now)} ${nothing}`, answer.now);
+      case 'busy':
+        if (seen?.isOptional && (await confirmed('Write without a check?', BUSY, 'Write')))
+          return this.write({ ...change, seen: undefined });
+        throw new Refused(`${BUSY} ${nothing}`);
+      default:
+        throw new Refused(`${reasonOf(answer.error)} ${nothing}`);
+    }
+  }
+}
+
+/** @param {string} error */
+function reasonOf(error) {
+  if (error.startsWith('CROSSSLOT')) return 'Both names must be in the same slot: give them the same {hash tag}.';
+  return kindly(error).replace(/\.?$/, '.');
+}
