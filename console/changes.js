@@ -1,6 +1,5 @@
 // The changes that the key browser can make: the commands of each, and what their replies mean. Every argument but the
 // key has a default, so that the node can be asked whether the user may make a change before anything is typed.
-import { Refused } from './api.js';
 import { shown } from './format.js';
 
 /** @typedef {import('./format.js').Bytes} Bytes */
@@ -11,8 +10,9 @@ import { shown } from './format.js';
  * @typedef {{ key: Bytes, read: Command, reply: any, failure: (now: any) => string, isOptional?: boolean }} Seen
  */
 /**
- * One atomic write. `said` turns its replies into a message, and throws if they show that it did nothing.
- * @typedef {{ commands: Command[], seen?: Seen | undefined, said: (replies: any[]) => string }} Change
+ * One atomic write. `said` turns its replies into a message. `whyNot` is there if the first command replies 0 or nil
+ * when it does nothing, and is the message for that case.
+ * @typedef {{ commands: Command[], seen?: Seen | undefined, said: (replies: any[]) => string, whyNot?: string }} Change
  */
 /** @typedef {(key: Bytes, ...rest: any[]) => Change} MakeChange */
 
@@ -24,20 +24,8 @@ const SEEN_CHARS_MAX = 128 * 1024;
 /** Redis removes elements of a list only by value, so the element first gets a value that no other one has. */
 const REMOVED = `holdfast-console-removed-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`;
 
-/** @param {string} why @returns {never} */
-function nothing(why) {
-  throw new Refused(`${why} Nothing was written.`);
-}
-
-/**
- * Returns a change of one command that replies 0 or nil if it has done nothing.
- * @param {Command} command @param {string} done @param {string} whyNot @param {Seen} [seen] @returns {Change}
- */
-const single = (command, done, whyNot, seen) => ({
-  commands: [command],
-  seen,
-  said: ([reply]) => (reply === 0 || reply === null ? nothing(whyNot) : done),
-});
+/** @param {Command} command @param {string} done @param {string} whyNot @param {Seen} [seen] @returns {Change} */
+const single = (command, done, whyNot, seen) => ({ commands: [command], seen, said: () => done, whyNot });
 
 /**
  * Returns the precondition that a row still has the value shown, or none if the page does not show the row.
@@ -167,7 +155,8 @@ export const SORTED_SET = {
 export const STREAM = {
   add: (key, [name, value] = ['', '']) => ({
     commands: [['XADD', key, 'NOMKSTREAM', '*', name, value]],
-    said: ([id]) => (id === null ? nothing(NO_SUCH_KEY) : `Added as ${id}.`),
+    said: ([id]) => `Added as ${id}.`,
+    whyNot: NO_SUCH_KEY,
   }),
   remove: (key, id = '0') => single(['XDEL', key, id], 'Removed.', 'There is no such entry.'),
 };

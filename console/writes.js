@@ -1,5 +1,5 @@
 // Sends the key browser's changes to the node (src/server/console/key-write.ts), and asks which the user may make.
-import { ask, kindly, query, refusal, Refused, Unknown } from './api.js';
+import { ask, kindly, query, refusal, Refused, TooLarge, Unknown } from './api.js';
 import { confirmed, toast } from './dom.js';
 
 /** @typedef {import('./changes.js').Change} Change */
@@ -44,12 +44,15 @@ export class Writer {
    * @param {Change} change @returns {Promise<any[]>}
    */
   async write(change) {
-    const { commands, seen, said } = change;
+    const { commands, seen, said, whyNot } = change;
     const text = JSON.stringify(commands);
     const earlier = this.#doubted?.text === text ? this.#doubted : undefined;
     const { id } = earlier ?? (await ask('write-id'));
     this.#doubted = { text, id };
-    const answer = await ask('write', { db: this.#db, id, commands, seen }, WRITE_MS_MAX);
+    const answer = await ask('write', { db: this.#db, id, commands, seen }, WRITE_MS_MAX).catch((error) => {
+      if (error instanceof TooLarge) return { outcome: 'refused', error: 'This value is too large for the console.' };
+      throw error;
+    });
     if (answer.outcome === 'unknown') throw new Unknown(answer.error.replace(/^(UNCERTAIN|DONE) /, ''));
     // A repetition that does not run says nothing about the attempt before it. An expired id can't help any more.
     this.#doubted = answer.outcome === 'ran' || answer.error?.startsWith('IDEXPIRED') ? undefined : earlier;
@@ -58,6 +61,8 @@ export class Writer {
       case 'ran': {
         const failed = answer.replies.find((/** @type {any} */ reply) => reply?.error !== undefined);
         if (failed !== undefined) throw refusal(failed.error);
+        const [first] = answer.replies;
+        if (whyNot !== undefined && (first === 0 || first === null)) throw new Refused(`${whyNot} ${nothing}`);
         toast(said(answer.replies));
         return answer.replies;
       }
