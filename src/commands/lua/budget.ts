@@ -7,7 +7,7 @@ import { SCRIPT_STEPS_DEFAULT } from '../../base/record-budgets.ts';
 
 /** Default steps: one per loop turn and call, more for long ones. */
 export const STEPS_DEFAULT = SCRIPT_STEPS_DEFAULT;
-/** Default bytes. Freed memory isn't given back. */
+/** Default bytes. Of freed memory, only that of `lend` is given back. */
 export const ALLOCATED_BYTES_DEFAULT = 1024 * 1024 * 1024;
 /** Limit for steps that older logs don't count, more than an hour of them: no build has ever finished such a script. */
 const UNCOUNTED_STEPS_MAX = 200_000_000_000;
@@ -17,6 +17,8 @@ export const SHORT_STRING = 256;
 export const COPIED_SHIFT = 6;
 /** Bytes of an entry in `#unread`. */
 const UNREAD_BYTES = 64;
+/** Bytes that are given back for a step. The time for collecting garbage grows with them. */
+export const COLLECTED_BYTES_PER_STEP = 8;
 
 /** Spent budget. Not a LuaError, so pcall can't catch it. */
 export class BudgetError extends Error {}
@@ -31,6 +33,10 @@ export class Budget {
   #uncounted = UNCOUNTED_STEPS_MAX;
   /** Number of strings by length that `..` has joined without copying. V8 copies when one is first read. */
   #unread: Map<number, number> | undefined = undefined;
+  /** Bytes of the largest lent value, of those that variables may still hold, and of those that are garbage. */
+  #lentBytesMax = 0;
+  #heldBytes = 0;
+  #droppedBytes = 0;
 
   constructor(steps = STEPS_DEFAULT, bytes = ALLOCATED_BYTES_DEFAULT, isExact = true) {
     this.steps = this.#stepsMax = steps;
@@ -64,6 +70,7 @@ export class Budget {
   renew(bytes: number): void {
     this.bytes = bytes;
     this.#unread = undefined;
+    this.#lentBytesMax = this.#heldBytes = this.#droppedBytes = 0;
   }
 
   spend(steps: number): void {
@@ -71,7 +78,28 @@ export class Budget {
   }
 
   allocate(bytes: number): void {
-    if ((this.bytes -= bytes) < 0) this.refuseBytes();
+    if ((this.bytes -= bytes) < 0) this.#overdraw();
+  }
+
+  #overdraw(): void {
+    this.collect();
+    if (this.bytes < 0) this.refuseBytes();
+    this.spend(0);
+  }
+
+  /** Notes allocated bytes of a value that only variables can hold. At most `variables` of them exist now. */
+  lend(bytes: number, variables: number): void {
+    this.#lentBytesMax = Math.max(this.#lentBytesMax, bytes);
+    const heldBytes = Math.min(this.#heldBytes, variables * this.#lentBytesMax);
+    this.#droppedBytes += this.#heldBytes - heldBytes;
+    this.#heldBytes = heldBytes + bytes;
+  }
+
+  /** Gives back the lent bytes that are garbage, for steps, which may then be overdrawn. Call it when bytes run out. */
+  collect(): void {
+    this.bytes += this.#droppedBytes;
+    this.steps -= Math.floor(this.#droppedBytes / COLLECTED_BYTES_PER_STEP);
+    this.#droppedBytes = 0;
   }
 
   /** Spends steps that only exact budgets count. */

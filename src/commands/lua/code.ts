@@ -4,6 +4,7 @@
 // v0… for locals, t0… for temporary values, s0… for sites, k0… for table shapes.
 import type { Expression, Local } from './ast.ts';
 import type { Fields } from './fields.ts';
+import type { Call } from './passing.ts';
 import type { Site, ValueName } from './state.ts';
 
 export interface Code {
@@ -32,6 +33,8 @@ export class ChunkCode {
   readonly isExact: boolean;
   /** Locals that hold only numbers. */
   readonly numbers = new Set<Local>();
+  /** Calls whose results only registers can hold. */
+  passing: ReadonlySet<Call> | undefined = undefined;
   readonly #locals = new Map<Local, string>();
 
   constructor(name: string, isResumable: boolean, isExact: boolean) {

@@ -3,6 +3,7 @@ import type { Budget } from './budget.ts';
 import { ChunkCode } from './code.ts';
 import { LuaSyntaxError, shownName } from './lexer.ts';
 import { parse } from './parser.ts';
+import { passingCalls, type Uses } from './passing.ts';
 import { RUNTIME } from './runtime.ts';
 import { TAIL_DEPTH, type LuaState } from './state.ts';
 import { writeFunction } from './statements.ts';
@@ -22,17 +23,20 @@ export interface LuaChunk {
 
 /**
  * Throws a LuaSyntaxError with Lua's message. `chunkName`: see values.ts. `isExact`: for runs with exact budgets, since
- * charges are compiled in. `budget`: pays for compiling.
+ * charges are compiled in. `budget`: pays for compiling. `uses`: for a chunk that the host runs itself, with frozen
+ * globals; see passing.ts.
  */
-export function compile(source: string, chunkName: string, isExact = true, budget?: Budget): LuaChunk {
+export function compile(source: string, chunkName: string, isExact = true, budget?: Budget, uses?: Uses): LuaChunk {
   budget?.work(source.length * BYTE_STEPS);
-  const main = link(source, chunkName, isExact, budget);
+  const main = link(source, chunkName, isExact, budget, uses);
   return { main, run: (state, ...args) => state.call(main, ...args) };
 }
 
-function link(source: string, chunkName: string, isExact: boolean, budget: Budget | undefined): LuaFunction {
+function link(source: string, chunkName: string, isExact: boolean, budget?: Budget, uses?: Uses): LuaFunction {
   const node = parse(source, chunkName);
   const chunk = new ChunkCode(shownName(chunkName), source.includes('coroutine'), isExact);
+  // A suspended coroutine has registers that no stack counts.
+  if (uses !== undefined && !chunk.isResumable) chunk.passing = passingCalls(node, uses);
   const text = writeFunction(chunk, node);
   budget?.work(chunk.sites.length * SITE_STEPS);
   const constants = [

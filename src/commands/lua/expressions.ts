@@ -305,7 +305,7 @@ export abstract class ExpressionWriter {
   call(node: CallNode | MethodNode, head: Code, isTail = false): string {
     const name: ValueName | undefined =
       node.kind === 'method' ? { kind: 'method', name: node.name } : nameOf(node.head);
-    const site = this.site(node.line, name, isTail ? { isTail } : {});
+    const site = this.site(node.line, name, { isTail, isPassing: this.chunk.passing?.has(node) === true });
     const before: string[] = [];
     const codes = [head];
     if (node.kind === 'method') {

@@ -24,6 +24,8 @@ const NATIVE_WEIGHT = 12;
 /** Arguments that take no places: with exact budgets, and in older logs. */
 export const ARGUMENTS_FREE = 8;
 export const ARGUMENTS_FREE_ONCE = 48;
+/** Registers per place: a function's variables, and its values in the middle of an expression. */
+export const REGISTERS_A_PLACE = 8;
 /** Arguments per place. */
 const ARGUMENTS_A_PLACE = 4;
 /** Steps for a call from JavaScript, besides the function's own. */
@@ -59,6 +61,8 @@ export interface Site {
   readonly isFrameless?: boolean;
   /** Room for many arguments, not a function. */
   readonly isPadding?: boolean;
+  /** Only registers can hold the call's results (passing.ts). */
+  readonly isPassing?: boolean;
 }
 
 /** Site of calls from JavaScript. */
@@ -131,6 +135,14 @@ export class LuaState {
   /** Site that called the running JavaScript function. */
   get site(): Site {
     return this.frames[this.top]!;
+  }
+
+  /** Lets the budget give back the bytes of the running JavaScript function's new result, if its caller can't keep it. */
+  lend(bytes: number): void {
+    if (this.site.isPassing !== true) return;
+    // The count includes the frames of a coroutine's resumers, but not the host's own, with which each run begins.
+    const places = DEPTH_MAX - (this.topMax - this.top) - NATIVE_WEIGHT;
+    this.budget.lend(bytes, places * REGISTERS_A_PLACE);
   }
 
   /** Makes an error with the caller's position, like luaL_error. */

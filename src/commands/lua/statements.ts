@@ -5,7 +5,7 @@
 import type { Assignment, Expression, FunctionNode, GenericFor, If, Local, NumericFor, Statement } from './ast.ts';
 import { nameOf, type ChunkCode, type Code } from './code.ts';
 import { ExpressionWriter, sequence } from './expressions.ts';
-import { DEPTH_MAX } from './state.ts';
+import { DEPTH_MAX, REGISTERS_A_PLACE } from './state.ts';
 
 /** More clauses are not nested as else branches. */
 const ELSE_IF_MAX = 8;
@@ -13,9 +13,8 @@ const ELSE_IF_MAX = 8;
 const NODES_A_STEP = 8;
 /** Longer functions without calls are charged at their start. */
 const SHORT_FUNCTION = 64;
-/** Places of every frame, registers per further place, and places for extra arguments. */
+/** Places of every frame besides those of its registers, and places for extra arguments. */
 const FRAME_WEIGHT = 3;
-const REGISTERS_A_PLACE = 8;
 const VARARGS_WEIGHT = 3;
 /** Size of a generator's frame against others. */
 const RESUMABLE_FACTOR = 2;

@@ -8,7 +8,7 @@ import type { CommandContext } from '../context.ts';
 import { Budget, BudgetError } from '../lua/budget.ts';
 import { compile, type LuaChunk, LuaSyntaxError } from '../lua/compile.ts';
 import type { FunctionLibraries, FunctionLibrary, LibraryFunction } from './function-libraries.ts';
-import { environmentOf } from './globals.ts';
+import { environmentOf, USES } from './globals.ts';
 import { SOURCE_BYTES_MAX, sourceTooLong } from './known-scripts.ts';
 import { NAME, type Registration, wrongName } from './registrations.ts';
 import type { ScriptRun } from './run.ts';
@@ -26,7 +26,7 @@ export class LibraryError extends Error {}
 
 function compileLibrary(context: CommandContext, code: string, budget?: Budget): LuaChunk {
   try {
-    return compile(code, CHUNK_NAME, !context.old.roughLuaPrices, budget);
+    return compile(code, CHUNK_NAME, !context.old.roughLuaPrices, budget, USES);
   } catch (thrown) {
     if (thrown instanceof BudgetError) throw new LibraryError(cutError(context, `ERR ${thrown.message}`));
     if (thrown instanceof LuaSyntaxError) throw new LibraryError(`ERR Error compiling function: ${thrown.message}`);

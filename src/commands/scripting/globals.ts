@@ -6,6 +6,7 @@ import { typeName } from '../lua/arguments.ts';
 import { makeLibrary } from '../lua/libraries/all.ts';
 import { baseFunctions } from '../lua/libraries/base.ts';
 import { numberToString } from '../lua/numbers.ts';
+import { LUA_USES, type Uses } from '../lua/passing.ts';
 import type { Library } from '../lua/state.ts';
 import { type LuaFunction, LuaTable } from '../lua/values.ts';
 import { redisVersionInScripts } from '../server/redis-version.ts';
@@ -14,6 +15,14 @@ import { functionTable, loadingTable, scriptTable } from './redis-table.ts';
 
 /** Missing in the sandbox of Redis, which has an `os` of its own. */
 const LEFT_OUT = ['print', 'dofile', 'loadfile', 'newproxy', 'require', 'module', 'package', 'os', 'io', 'debug'];
+
+/** Functions that keep none of their arguments. */
+export const USES: Uses = new Map([
+  ...LUA_USES,
+  ...['redis', 'server'].flatMap((table) =>
+    ['call', 'pcall', 'sha1hex', 'log'].map((name) => [`${table}.${name}`, 'reads'] as const),
+  ),
+]);
 
 /** Raises the error for a missing global. `server` is Valkey's name for `redis`; it works, but isn't listed. */
 const refuseMissing: LuaFunction = (state, globals, name) => {

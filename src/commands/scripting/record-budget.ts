@@ -9,10 +9,7 @@ import { AFTER_WRITE_FACTOR } from '../../base/record-budgets.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
 import { cutError } from '../common/cuts.ts';
 import type { CommandContext } from '../context.ts';
-import type { Budget, BudgetError } from '../lua/budget.ts';
-
-/** Bytes of a script for which the record pays a step when its next script begins. */
-const COLLECTED_BYTES_PER_STEP = 8;
+import { type Budget, type BudgetError, COLLECTED_BYTES_PER_STEP } from '../lua/budget.ts';
 
 /** Returns the steps that the first write adds. The sum must stay exact. */
 function moreSteps({ 'script-steps-max': steps }: ReplicatedSettings): number {

@@ -83,6 +83,10 @@ export const OF_SCRIPTS = {
     last: 10,
     was: 'The scripts of a transaction share one budget of bytes.',
   },
+  droppedRepliesCount: {
+    last: 17,
+    was: "The replies of a script's calls count against its bytes until it ends, also those that it can't have kept.",
+  },
 
   // Budgets of all commands.
   unlimitedWork: {

@@ -166,6 +166,15 @@ export const LOGS: readonly OldLog[] = [
     },
   },
   {
+    name: 'replies that a script drops',
+    pins: ['droppedRepliesCount'],
+    settings: FEW_BYTES,
+    write(log) {
+      evaluate(log, "redis.call('SET', 'v', ('v'):rep(5000))");
+      evaluate(log, "local n = 0 for i = 1, 500 do n = n + #redis.call('GET', 'v') end return n");
+    },
+  },
+  {
     name: 'steps after a write',
     pins: ['budgetsStayAfterWrite', 'silentCuts'],
     settings: FEW_STEPS,
