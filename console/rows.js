@@ -133,6 +133,7 @@ class Rows {
     this.#editor = undefined;
     Object.assign(this.#position, { from, isReversed, wanted });
     await this.#read(new Map(), from, 1);
+    this.#table.querySelector('mark')?.scrollIntoView({ block: 'center' });
     return true;
   }
 
@@ -221,6 +222,7 @@ class Rows {
     this.#editor = editor;
     this.#draw();
     node.focus();
+    score?.['select']();
   }
 
   /** @param {Row} row */
