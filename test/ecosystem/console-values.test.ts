@@ -3,6 +3,7 @@ import { afterAll, expect, test } from 'vitest';
 import { removeWhole } from '../../src/platform/remove-whole.ts';
 import { tempDir } from '../e2e/lib/cluster.ts';
 import { until } from '../e2e/lib/until.ts';
+import { makeUser } from './lib/console-tab.ts';
 import { KeyBrowser } from './lib/key-browser.ts';
 
 const EVIL = '<img src=x onerror=alert(1)>';
@@ -146,7 +147,7 @@ test('a long value is cut, and can be expanded', async () => {
 });
 
 test('the history shows a past value without a write, also to a user who may only read', async () => {
-  await page.node.ask('ACL', 'SETUSER', 'reader', 'on', 'nopass', '+@read', '~*');
+  await makeUser(page.node, 'reader', '+@read ~*');
   await page.node.ask('SET', 'past', `${EVIL}${'x'.repeat(5000)}the end`);
   await page.node.ask('DEL', 'past');
   await page.node.ask('ZADD', 'past', 1.5, 'ada', 2, '\xff');

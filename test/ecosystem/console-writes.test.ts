@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { keyOfShard, startShards } from '../e2e/lib/shards.ts';
 import { until } from '../e2e/lib/until.ts';
 import { ConsoleProxy } from './lib/console-proxy.ts';
-import { consoleOf, httpPortOf, withConsole } from './lib/console-tab.ts';
+import { consoleOf, httpPortOf, makeUser, withConsole } from './lib/console-tab.ts';
 import { KeyBrowser } from './lib/key-browser.ts';
 
 const page = new KeyBrowser();
@@ -11,9 +11,12 @@ const KEY_TTL = 'input[placeholder="TTL, seconds"]';
 const OPTIONAL_TTL = 'input[placeholder="TTL, seconds (optional)"]';
 const ELEMENT = 'input[placeholder^=Element]';
 
-async function startProxy(): Promise<ConsoleProxy> {
+/** Opens a key in edit mode through a proxy, behind which a login needs a password. */
+async function editByProxy(key: string): Promise<ConsoleProxy> {
   const proxy = await ConsoleProxy.start(httpPortOf(page.node));
   onTestFinished(() => proxy.close());
+  await makeUser(page.node, 'ada');
+  await page.edit(key, { url: proxy.url, user: 'ada' });
   return proxy;
 }
 
@@ -82,9 +85,8 @@ test('a change to a key that another client has deleted says that there is no su
 });
 
 test("a string's Write says that it has written, although the connection broke in place of the reply", async () => {
-  const proxy = await startProxy();
   await page.node.ask('SET', 'k', 'old');
-  await page.edit('k', { url: proxy.url });
+  const proxy = await editByProxy('k');
   await page.browser.type('#content textarea', 'new');
   proxy.cutReplyTo(/"SET"/);
   expect(await page.answerTo('#save')).toBe('Written.');
@@ -92,9 +94,8 @@ test("a string's Write says that it has written, although the connection broke i
 });
 
 test('a write without any reply is called unknown, and counts once if the user repeats it', async () => {
-  const proxy = await startProxy();
   await page.node.ask('RPUSH', 'l', 'first');
-  await page.edit('l', { url: proxy.url });
+  const proxy = await editByProxy('l');
   await page.browser.type(ELEMENT, 'second');
   proxy.cutReplyTo(/"second"/, Infinity);
   expect(await page.answerTo('#add')).toContain('The outcome is unknown');
@@ -188,7 +189,7 @@ test.each([
   ['without write commands', '+@read ~*'],
   ['without write access to keys', '+@all %R~*'],
 ])('a user %s is offered neither Edit nor New key', async (_, rules) => {
-  await page.node.ask('ACL', 'SETUSER', 'reader', 'reset', 'on', 'nopass', ...rules.split(' ')); // two rules
+  await makeUser(page.node, 'reader', rules);
   await page.node.ask('SET', 'k', 'shown');
   await page.visit('#keys/0/k', { user: 'reader' });
   await page.browser.sees('shown', '#content');
@@ -196,8 +197,7 @@ test.each([
 });
 
 test('a user is offered the keys and the actions that its rules allow, and needs no right to ids', async () => {
-  const rules = ['+@read', '-dump', '+set', '+expire', '~own:*', '%R~*'];
-  await page.node.ask('ACL', 'SETUSER', 'app', 'reset', 'on', 'nopass', ...rules); // six rules
+  await makeUser(page.node, 'app', '+@read -dump +set +expire ~own:* %R~*');
   await page.node.ask('MSET', 'own:1', 'old', 'foreign', 'theirs');
   await page.edit('own:1', { user: 'app' });
   await page.browser.sees('Write', '#key');

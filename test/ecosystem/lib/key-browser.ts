@@ -20,10 +20,10 @@ export class KeyBrowser extends ConsoleTab {
     return this.#cluster().node(0);
   }
 
-  /** Opens an address as a user who needs no password. */
+  /** Opens an address as a user from `makeUser`, or else as the default user. */
   async visit(hash: string, { user = '', url = consoleOf(this.node) } = {}): Promise<void> {
+    if (user !== '') return this.open(`${url}${hash}`, user);
     await this.browser.go(`${url}${hash}`);
-    await this.browser.type('input[name=user]', user);
     await this.browser.click('form.login button');
   }
 
