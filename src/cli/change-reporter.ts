@@ -107,19 +107,18 @@ export class ChangeReporter implements ReplayObserver {
     this.#waiting = new Map(Array.from(waiters, connectionOf).map((one) => [one, this.#waiting.get(one)]));
   }
 
-  #changed(machine: Machine, change: KeyChange): void {
+  #changed(machine: Machine, change: KeyChange): (() => void) | undefined {
     const index = machine.seenIndex;
     const isAsked = this.#name === undefined || change.name === undefined || change.name === this.#name;
-    if (index <= this.#reportedIndex || !isAsked) return;
+    if (index <= this.#reportedIndex || !isAsked) return undefined;
     const origin = this.#origin;
     const row = (): ChangeRow => this.#rowOf(machine, change);
     const seen = { change, index, timeMs: machine.timeMs, connection: connectionOf(origin), user: origin.user, row };
-    const { journal } = machine.keyspace;
-    if (!journal.isOpen) return this.#taker.take(seen);
+    if (!machine.keyspace.journal.isOpen) return () => this.#taker.take(seen);
     // Later writes of the script may change the key, and will use the arguments' buffer.
     const args = change.args.map((arg) => (arg instanceof Uint8Array ? Uint8Array.from(arg) : arg));
     const madeRow = row();
-    journal.onCommit(() => this.#taker.take({ ...seen, change: { ...change, args }, row: () => madeRow }));
+    return () => this.#taker.take({ ...seen, change: { ...change, args }, row: () => madeRow });
   }
 
   #rowOf(machine: Machine, change: KeyChange): ChangeRow {

@@ -92,8 +92,8 @@ export class Undo {
   }
 
   /**
-   * Ends the innermost level after an error, and takes back what it can. Returns the words that the error must end in
-   * if writes stay. `hasPublished`: messages count as writes too.
+   * Ends the innermost level after an error, and takes back what it can. Returns whether it had written, or the ending
+   * for its error if writes stay. `hasPublished`: messages count as writes too.
    */
   rollBack(context: Running, error: string, hasPublished = false): 'unwritten' | 'undone' | { stay: string } {
     const { dirty, finalBy } = this.#leave();

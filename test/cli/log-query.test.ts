@@ -212,8 +212,10 @@ describe('whatever was written', () => {
           machine.listener = new KeyChangeListener(
             machine,
             () => machine.seenIndex >= (from ?? 0),
-            (change) =>
-              rows.push(rowOf(change, machine.keyspace, machine.timeMs, machine.seenIndex, { node: '1', client: 1 })),
+            (change) => {
+              const row = rowOf(change, machine.keyspace, machine.timeMs, machine.seenIndex, { node: '1', client: 1 });
+              return () => rows.push(row);
+            },
           );
           return NO_CLIENTS;
         },

@@ -76,7 +76,7 @@ test('a script that collects replies is stopped at the ceiling, unless it has wr
   expect(ask(node, 'EVAL', collects(200), 0)).toMatch(stopped);
   expect(ask(node, 'EVAL_RO', collects(200), 0)).toMatch(stopped);
   expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(200)}`, 0)).toBe(':200\r\n');
-  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(250)}`, 0)).toContain('cut after a write');
+  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(250)}`, 0)).toContain('writes were undone');
 });
 
 test('the setting is in snapshots and the digest, and no item that shards have in common', () => {

@@ -461,8 +461,8 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
     edits: [
       E(
         'src/engine/machine/transactions.ts',
-        '      this.#run(context, isFromHere ? sink : undefined);\n    }\n    assert(at === record.end',
-        '      if (i === 0 || i < commands - 1) this.#run(context, isFromHere ? sink : undefined);\n      else context.reply.ok();\n    }\n    assert(at === record.end',
+        '      if (spec === undefined || !makesFinal(',
+        '      if (number > 1 && at === record.end) context.reply.ok();\n      else if (spec === undefined || !makesFinal(',
       ),
     ],
     options: { faults: [], workload: { readShare: 0.4 } },

@@ -1,8 +1,8 @@
 // Reports each change of a key in a log, with a command that has the same effect: for people who ask what happened to
 // their data.
 //
-// What must hold: nothing here influences the state. A reported change is valid only until the next one. It may
-// still be undone, so its taker acts on it only by `Journal.onCommit` while the journal is open.
+// What must hold: nothing here influences the state. A reported change is valid only until the next one. Nobody acts on
+// one that is undone.
 import type { CommandContext } from '../../commands/context.ts';
 import type { ChangedKey, ExpiryJudge } from '../../commands/effects/changed-keys.ts';
 import { Audience, type Effects, isFor, type Arg } from '../../commands/effects/effects.ts';
@@ -27,18 +27,21 @@ export interface KeyChange {
   readonly after: Handle;
 }
 
+/** Reads what it needs of a change, which may still be undone. Returns the action to run once the change is final. */
+export type ChangeReader = (change: KeyChange) => (() => void) | undefined;
+
 export class KeyChangeListener extends EffectStream {
-  readonly #notify: (change: KeyChange) => void;
+  readonly #read: ChangeReader;
   readonly #isWanted: () => boolean;
   readonly #args = new Args();
   /** Name of the client's command. */
   #sent = '';
 
   /** `isWanted` is asked before each entry until it returns true. */
-  constructor(machine: ExpiryJudge, isWanted: () => boolean, notify: (change: KeyChange) => void) {
+  constructor(machine: ExpiryJudge, isWanted: () => boolean, read: ChangeReader) {
     super(() => machine);
     this.#isWanted = isWanted;
-    this.#notify = notify;
+    this.#read = read;
   }
 
   override watch(keyspace: Keyspace): void {
@@ -61,6 +64,13 @@ export class KeyChangeListener extends EffectStream {
 
   override starts({ args }: CommandContext): void {
     if (this.effects !== undefined) this.#sent = args.latin1(0).toUpperCase();
+  }
+
+  #notify(change: KeyChange): void {
+    const { journal } = this.effects!.keyspace;
+    const action = this.#read(change);
+    if (action !== undefined && journal.isOpen) journal.onCommit(action);
+    else action?.();
   }
 
   readonly #onEffects = (effects: Effects, { args, db, slots }: CommandContext): void => {

@@ -47,7 +47,7 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'return redis.call("blpop", "l", 0)',
     'return redis.call("config", "nosuch")',
     'return redis.call("incrby", "s", "a")',
-    'redis.call("set", "x", 1) redis.call("nosuch") redis.call("set", "x", 2)',
+    'redis.call("get", "x") redis.call("nosuch") redis.call("set", "x", 2)',
   ],
   'redis.pcall, pcall and errors as tables': [
     'return redis.pcall("nosuch")',

@@ -1,6 +1,8 @@
 // A script that fails changes nothing, and nobody sees its writes.
 import { describe, expect, test } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
+import { AuditedWriters } from '../../../src/cli/audited-writers.ts';
+import { ChangeReporter, type SeenChange } from '../../../src/cli/change-reporter.ts';
 import { commandFrame } from '../../../src/resp/frame.ts';
 import { metricsSource } from '../../../src/server/info/metrics-source.ts';
 import { metricsText } from '../../../src/server/info/metrics.ts';
@@ -32,6 +34,13 @@ describe('the outcome', () => {
     expect(a.all('MGET a b', 'EXISTS c')).toEqual([['1', '2'], 0]);
     expect([a.count('undone_scripts'), a.count('cut_records')]).toEqual([1, 0]);
     expect(metricsText(metricsSource(a.node.server))).toContain('\nholdfast_undone_scripts_total 1\n');
+  });
+
+  test('a command that runs out of work half way ends the script, whatever its pcall', () => {
+    const [a] = start();
+    a.node.machine.listener!.starts = (context) => void (context.work.unitsMax = 100);
+    const adds = "local t = {} for i = 1, 1000 do t[i] = i end redis.pcall('BF.MADD', 'f', unpack(t)) return 1";
+    expect(a.all(['EVAL', adds, 0], 'DBSIZE')).toEqual([expect.stringMatching(/ work .* script: .*undone/), 0]);
   });
 
   test('a function is undone too', () => {
@@ -166,6 +175,15 @@ describe('undone writes are not seen by', () => {
     a.node.server.replicas.stream.add(reader, a.node.machine.keyspace);
     a.ask(script(WRITES), script(['PUBLISH c undone']), 'MULTI', 'SET k 1', script(WRITES), 'SET k 2', 'EXEC');
     expect(frames).toEqual(['SELECT 0 MULTI SET k 1 SET k 2 EXEC']);
+  });
+
+  test('the history of a key, whose other rows have the values of their own moments', () => {
+    const [a] = start();
+    const values: string[] = [];
+    const take = ({ row }: SeenChange): void => void values.push(String(row().value));
+    new ChangeReporter(undefined, 'n', new AuditedWriters(), { take }).begin(a.node.machine);
+    a.ask(script(['INCR n']), 'MULTI', 'INCR n', script(['INCR n']), script(['INCR n', 'INCR n'], 'return 1'), 'EXEC');
+    expect(values).toEqual(['1', '2', '3']);
   });
 
   test('an index', () => {

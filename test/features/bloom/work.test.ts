@@ -93,23 +93,30 @@ describe('a transaction', () => {
     return started;
   }
 
-  /** Runs a call many times and then another one, in one transaction. Returns the last reply. */
+  /** Runs a call many times and then another one, in one transaction. Returns the last reply, or the only one. */
   function after(region: Region, times: number, call: (string | number)[], last: (string | number)[]): unknown {
     region.ask('MULTI');
     // A transaction without a write is no record: each of its reads has a whole budget.
     region.ask('SET written 1');
     for (let i = 0; i < times; i++) region.ask(call);
     region.ask(last);
-    return (region.ask('EXEC') as unknown[]).at(-1);
+    const reply = region.ask('EXEC');
+    return Array.isArray(reply) ? reply.at(-1) : reply;
   }
 
-  test('shares one budget among its writes, and the standby gets only the items that were added', async () => {
+  test('shares one budget among its writes, and is undone when that runs out', async () => {
     const { regions, a, b } = await start();
-    const replies = after(a, AFTER_WRITE_FACTOR * CALLS_MAX - 10, WRITE, [
-      'BF.MADD',
-      'k',
-      ...others(1000),
-    ]) as unknown[];
+    const reply = after(a, AFTER_WRITE_FACTOR * CALLS_MAX - 10, WRITE, ['BF.MADD', 'k', ...others(1000)]);
+    expect(reply).toMatch(/^EXECABORT /);
+    expect(reply).toContain(TOO_MUCH.error.replace(/^ERR /, ''));
+    await regions.caughtUp(b, a);
+    expect([a.ask('BF.CARD k'), b.ask('BF.CARD k'), a.ask('GET written')]).toEqual([ROWS, ROWS, null]);
+  });
+
+  test('is not needed for a cut, after which the standby gets only the items that were added', async () => {
+    const { regions, a, b } = await start();
+    a.node.machine.listener!.starts = (context) => void (context.work.unitsMax = 200 * ROWS);
+    const replies = a.ask(['BF.MADD', 'k', ...others(1000)]) as unknown[];
     expect(replies).toContain(1);
     expect(String(replies.at(-1))).toContain(TOO_MUCH.error);
     await regions.caughtUp(b, a);

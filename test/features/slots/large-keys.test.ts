@@ -68,6 +68,14 @@ test('large keys that change all the time move once, in small steps, and the slo
   expect(sum(closed)).toBeLessThan(STEP_BYTES);
 });
 
+test('undone writes reach no receiver, and make it get no large key again', () => {
+  const undone = ['APPEND {a}string y', 'XADD {a}stream * f v', 'DEL {a}hash', 'RENAME {a}string {a}other'];
+  const calls = undone.map((write) => `redis.call('${write.replaceAll(' ', "','")}')`);
+  const { open, closed } = runWith(moving(), () => [`EVAL ${calls.join(';')};error('undone') 1 {a}string`]);
+  const quiet = runWith(moving(), () => []);
+  expect([sum(open), sum(closed)]).toEqual([sum(quiet.open), sum(quiet.closed)]);
+});
+
 test('a large key that is replaced all the time is sent while its slot is closed', () => {
   const { closed } = runWith(moving(), (step) => [`SET {a}string ${String(step % 10).repeat(4 * STEP_BYTES)}`]);
   expect(sum(closed)).toBeGreaterThan(4 * STEP_BYTES);

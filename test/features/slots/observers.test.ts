@@ -67,7 +67,9 @@ test('the history of a key names its arrival', () => {
   machine.listener = new KeyChangeListener(
     machine,
     () => true,
-    ({ name, cause, args }) => void reported.push(`${cause} ${name} ${String(args?.[0])}`),
+    ({ name, cause, args }) =>
+      () =>
+        reported.push(`${cause} ${name} ${String(args?.[0])}`),
   );
   moveKeys(shards);
   expect(reported).toEqual(expect.arrayContaining(['ARRIVED {b}list RESTORE', 'DEPARTED {b}deleted DEL']));

@@ -83,6 +83,20 @@ test.each([
   expect([copy.isLost, keyspace.pins.count]).toEqual([false, 0]);
 });
 
+test('a large key that an undone transaction has created is not sent, and its pin ends', () => {
+  const { source, write, copy, first } = copyingList();
+  const target = ManualNode.leader();
+  const { keyspace } = source.machine;
+  const pins = keyspace.pins.count;
+  ['MULTI', 'RPUSH a x', 'COPY a b', 'LPOP b', 'RENAME a c', 'SET last 2', 'INCR c'].forEach(write);
+  expect([write('HOLDFAST ATOMIC EXEC'), keyspace.pins.count]).toEqual([expect.stringMatching(/^-WRONGTYPE/), pins]);
+  write('RPUSH a kept');
+  expect(step(target, IMPORTED, first)).toBeUndefined();
+  while (!copy.isWhole) expect(step(target, IMPORTED, copy.take())).toBeUndefined();
+  expect(new DatasetDigest(target.machine.keyspace).all()).toBe(new DatasetDigest(keyspace).all());
+  expect([copy.isLost, keyspace.pins.count]).toEqual([false, 0]);
+});
+
 test('a copy is given up, and its pins end, if a large key is renamed faster than it can be sent', () => {
   const { source, write, copy } = copyingList();
   for (let i = 0; i < 100; i++) ['RENAME a b', 'RENAME b a'].forEach(write);
