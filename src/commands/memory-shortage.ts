@@ -2,7 +2,6 @@
 import type { Old } from '../old/old.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import { Errors } from './errors.ts';
-import type { Room } from './growth/room.ts';
 
 /** Returns whether a lack of memory refuses the command. Without full segments it is above maxmemory or the ceiling. */
 export const isRefusedForMemory = ({ flags, onlyMoves }: CommandDeclaration, areSegmentsFull: boolean): boolean =>
@@ -12,7 +11,7 @@ export const isRefusedForMemory = ({ flags, onlyMoves }: CommandDeclaration, are
 interface Shortage {
   readonly areSegmentsFull: boolean;
   readonly old: Old;
-  readonly room: Room | undefined;
+  readonly room: { isCeilingTightest(db: number): boolean } | undefined;
   readonly db: { readonly number: number };
 }
 

@@ -38,9 +38,9 @@ describe('the outcome', () => {
 
   test('a command that runs out of work half way ends the script, whatever its pcall', () => {
     const [a] = start();
-    a.node.machine.listener!.starts = (context) => void (context.work.unitsMax = 100);
+    a.node.machine.listener!.starts = (context) => void (context.work.unitsMax = 1000);
     const adds = "local t = {} for i = 1, 1000 do t[i] = i end redis.pcall('BF.MADD', 'f', unpack(t)) return 1";
-    expect(a.all(['EVAL', adds, 0], 'DBSIZE')).toEqual([expect.stringMatching(/ work .* script: .*undone/), 0]);
+    expect(a.all(script(['SET a 1'], adds), 'DBSIZE')).toEqual([expect.stringMatching(/ work .* script: .*undone/), 0]);
   });
 
   test('a function is undone too', () => {
