@@ -6,17 +6,17 @@ import { ConsoleProxy } from './lib/console-proxy.ts';
 import { consoleOf, httpPortOf, makeUser, withConsole } from './lib/console-tab.ts';
 import { KeyBrowser } from './lib/key-browser.ts';
 
-const page = new KeyBrowser();
+// Protected mode would refuse all that comes through a proxy.
+const page = new KeyBrowser(['--protected-mode', 'no']);
 const KEY_TTL = 'input[placeholder="TTL, seconds"]';
 const OPTIONAL_TTL = 'input[placeholder="TTL, seconds (optional)"]';
 const ELEMENT = 'input[placeholder^=Element]';
 
-/** Opens a key in edit mode through a proxy, behind which a login needs a password. */
+/** Opens a key in edit mode through a proxy. */
 async function editByProxy(key: string): Promise<ConsoleProxy> {
   const proxy = await ConsoleProxy.start(httpPortOf(page.node));
   onTestFinished(() => proxy.close());
-  await makeUser(page.node, 'ada');
-  await page.edit(key, { url: proxy.url, user: 'ada' });
+  await page.edit(key, { url: proxy.url });
   return proxy;
 }
 
