@@ -89,7 +89,9 @@ export class RoomGrants implements Service {
     if (bytes === 0 || engine.loading) return void (this.#firstStageBytes = this.#secondStageBytes = Infinity);
     const { heldBytes } = ceiling;
     const stageBytes = Math.floor(excessBytesOf(bytes) / 2);
-    const lowestBytes = bytes + 3 * stageBytes;
+    // While `maxmemory` rules alone, only a lack of room frees the indexes' unused memory, so scripts must get that far.
+    const roomEndBytes = !ceiling.isInForce && ceiling.room.areIndexesWasteful ? heldBytes + ceiling.room.bytes : 0;
+    const lowestBytes = Math.max(bytes + 3 * stageBytes, roomEndBytes + stageBytes);
     this.#firstStageBytes = Math.max(lowestBytes, Math.min(this.#firstStageBytes, heldBytes + stageBytes));
     const isPastFirst = heldBytes >= this.#firstStageBytes;
     this.#secondStageBytes = isPastFirst ? Math.min(this.#secondStageBytes, heldBytes + stageBytes) : Infinity;
