@@ -23,6 +23,7 @@ import { SNAPSHOT_DAMAGE_BUGS } from './snapshot-damage-bugs.ts';
 import { STANDBY_BUGS } from './standby/seeded-bugs.ts';
 import { SUBSCRIBER_BUGS } from './subscriber-bugs.ts';
 import { TRY_BUGS } from './try-bugs.ts';
+import { UNDO_BUGS } from './undo-bugs.ts';
 import { WATCH_BUGS } from './watch-bugs.ts';
 
 export interface SeededBug {
@@ -630,6 +631,7 @@ export const SEEDED_BUGS: readonly SeededBug[] = [
   ...SUBSCRIBER_BUGS,
   ...WATCH_BUGS,
   ...TRY_BUGS,
+  ...UNDO_BUGS,
   ...ORDER_BUGS,
   ...POPS_BUGS,
   ...PAUSE_BUGS,

@@ -3,10 +3,11 @@
 import type { ClientSocket } from '../../src/base/interfaces/client-listener.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { Errors } from '../../src/commands/errors.ts';
+import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { plain, ReplyParser } from '../../src/resp/reply-parser.ts';
 import type { Operation, SessionHistory } from './checkers/history.ts';
 import type { Plain } from './checkers/model.ts';
-import { CHANNEL, Commands } from './commands.ts';
+import { ATOMIC_EXEC, CHANNEL, Commands, REFUSAL } from './commands.ts';
 import type { Life } from './node.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { Simulator } from './simulator.ts';
@@ -165,6 +166,9 @@ export class Client {
   /** Snapshots that the node had installed when the last WATCH was sent. */
   #takeoversAtWatch = 0;
   #sent = 0;
+  #writingTransactions = 0;
+  /** Transactions that end by HOLDFAST ATOMIC EXEC. */
+  readonly #atomic = new WeakSet<Operation>();
   /** Arrival of the last bytes: a connection keeps its order. */
   #lastPartMs = 0;
   #timer = 0;
@@ -383,7 +387,7 @@ export class Client {
     );
   }
 
-  /** Builds MULTI, commands and EXEC. Only the reply to EXEC is checked. */
+  /** Builds MULTI, commands and EXEC. Only the reply to EXEC is checked. Some are atomic, and half of those fail. */
   #transaction(readOnly: boolean, watched: ReadonlyMap<string, string | null>, key?: string): Operation[] {
     const commands: string[][] = [];
     for (let i = 0; i < 2; i++) {
@@ -391,15 +395,21 @@ export class Client {
       else
         commands.push(['SET', i === 0 && key !== undefined ? key : this.#commands.key(), this.workload.uniqueValue()]);
     }
-    const writes = !readOnly;
+    const mayBeAtomic = !readOnly && this.#life!.machine.version === MACHINE_VERSION;
+    const turn = mayBeAtomic ? ++this.#writingTransactions % 6 : 0;
+    if (turn === 5) commands.push(REFUSAL);
     const queued = [['MULTI'], ...commands].map((args) => this.#invoke('other', [args]));
-    return [...queued, this.#invoke(writes ? 'exec' : 'read-exec', commands, watched)];
+    const exec = this.#invoke(readOnly ? 'read-exec' : 'exec', commands, watched);
+    if (turn === 2 || turn === 5) this.#atomic.add(exec);
+    return [...queued, exec];
   }
 
   #send(operations: readonly Operation[], unanswered = ''): void {
     const text = operations
       .map((operation) =>
-        operation.kind === 'exec' || operation.kind === 'read-exec' ? encodeCommand(['EXEC']) : operation.payload,
+        operation.kind === 'exec' || operation.kind === 'read-exec'
+          ? encodeCommand(this.#atomic.has(operation) ? ATOMIC_EXEC : ['EXEC'])
+          : operation.payload,
       )
       .join('')
       .concat(unanswered);
@@ -499,6 +509,10 @@ export class Workload {
 
   nodeGone(life: Life): void {
     for (const client of this.clients) client.nodeGone(life);
+  }
+
+  get undoesScripts(): boolean {
+    return this.sim.history.machineVersion === MACHINE_VERSION;
   }
 
   uniqueValue(): string {

@@ -54,7 +54,7 @@ export async function ask(
 export async function insist(
   notes: Notes,
   workload: string,
-  client: Caller,
+  client: Pick<Caller, 'id' | 'call'>,
   ...args: readonly string[]
 ): Promise<Outcome> {
   for (;;) {

@@ -2,7 +2,12 @@
 import type { Caller, Outcome } from '../../../src/cli/chaos/client.ts';
 import type { Answer } from '../../../src/cli/chaos/models.ts';
 
+class Failure extends Error {}
+
 export class Store {
+  /** `says`: its errors say that writes are undone. `scripts`, `transactions`: they really are. */
+  undoes = { says: true, scripts: true, transactions: true };
+  failures = 0;
   readonly strings = new Map<string, string>();
   readonly lists = new Map<string, string[]>();
   /** Members or fields of sets, hashes and sorted sets, with their values or scores. */
@@ -16,22 +21,48 @@ export class Store {
     id: 1,
     call: (...args) => {
       const calledMs = ++this.#nowMs;
-      const reply = this.#answer(args.map(String));
+      const { reply, error } = this.#attempt(args.map(String));
       return Promise.resolve<Outcome>({
         calledMs,
         returnedMs: ++this.#nowMs,
         node: 0,
-        kind: 'answered',
+        kind: error === undefined ? 'answered' : 'wrong',
         reply,
-        error: undefined,
+        error,
       });
     },
     onOneConnection: (calls) => calls(this.caller),
   };
 
+  #attempt(args: readonly string[]): Pick<Outcome, 'reply' | 'error'> {
+    const isUndone = args[0] === 'EVAL' ? this.undoes.scripts : args[1] === 'ATOMIC' && this.undoes.transactions;
+    const undo = isUndone ? this.remember() : undefined;
+    try {
+      return { reply: this.#answer(args), error: undefined };
+    } catch (thrown) {
+      if (!(thrown instanceof Failure)) throw thrown;
+      this.failures++;
+      undo?.();
+      return { reply: undefined, error: `ERR ${thrown.message}${this.undoes.says ? ' (undone)' : ''}` };
+    }
+  }
+
+  /** Returns a function that brings back the present data. */
+  remember(): () => void {
+    const strings = new Map(this.strings);
+    const lists = new Map(this.lists);
+    const maps = new Map([...this.maps].map(([key, map]) => [key, new Map(map)]));
+    return () => {
+      put(this.strings, strings);
+      put(this.lists, lists);
+      put(this.maps, maps);
+    };
+  }
+
   #answer(args: readonly string[]): Answer {
     switch (args[0]) {
       case 'HOLDFAST': {
+        if (args[1] === 'ATOMIC') return this.#answer(['EXEC']);
         if (args[1] !== 'ONCE') return this.answer(args);
         const reply = this.#onceReplies.get(args[2]!) ?? this.answer(args.slice(3));
         this.#onceReplies.set(args[2]!, reply);
@@ -90,6 +121,7 @@ export class Store {
         if (third === 'PX') this.#deadlines.set(key, this.#nowMs + Number(fourth));
         return 'OK';
       case 'INCRBY':
+        if (value.includes('.')) throw new Failure('value is not an integer');
         return this.add(key, Number(value));
       case 'RPUSH':
         this.lists.set(key, [...list, value]);
@@ -117,7 +149,7 @@ export class Store {
       case 'MGET':
         return args.slice(1).map((each) => this.strings.get(each) ?? null);
       case 'EVAL':
-        return value === '2' && args.length === 8 ? this.#sell(args) : this.#move(args);
+        return this.#script(args);
       case 'SADD':
         return this.#put(key, value, '');
       case 'HSET':
@@ -148,6 +180,16 @@ export class Store {
     }
   }
 
+  #script(args: readonly string[]): Answer {
+    const [, source = '', keys, first = '', second = '', third = ''] = args;
+    if (source.includes('only a probe')) throw new Failure('only a probe');
+    if (keys === '3') return this.#sell(args);
+    if (!source.includes('no cover')) return this.#move(args);
+    if (keys === '2') this.add(second, Number(third));
+    if (this.add(first, -Number(keys === '2' ? third : second)) < 0) throw new Failure('no cover');
+    return 1;
+  }
+
   #move([, , , from = '', to = '', amount = '']: readonly string[]): Answer {
     if (Number(this.strings.get(from) ?? 0) < Number(amount)) return 0;
     this.add(from, -Number(amount));
@@ -155,11 +197,17 @@ export class Store {
     return 1;
   }
 
-  #sell([, , , stock = '', orders = '', order = '', count = '', all = '']: readonly string[]): Answer {
+  #sell([, , , stock = '', orders = '', , order = '', count = '', all = '', price = '']: readonly string[]): Answer {
     const left = Number(this.strings.get(stock) ?? all) - Number(count);
     if (left < 0) return -1;
     this.strings.set(stock, String(left));
     this.#put(orders, order, count);
+    if (price.includes('.')) throw new Failure('value is not an integer');
     return left;
   }
+}
+
+function put<Value>(target: Map<string, Value>, source: ReadonlyMap<string, Value>): void {
+  target.clear();
+  for (const [key, value] of source) target.set(key, value);
 }

@@ -47,24 +47,15 @@ describe('a write in a hundred is acknowledged and lost:', () => {
         'ZRANGE',
       ].includes(args[0]!);
       if (isRead || ++this.#writes % 100 !== 0) return super.answer(args);
-      const strings = new Map(this.strings);
-      const lists = new Map(this.lists);
-      const maps = new Map([...this.maps].map(([key, map]) => [key, new Map(map)]));
+      const forget = this.remember();
       const reply = super.answer(args);
       // Half of a transfer or an order is lost.
       const kept = args[0] === 'EVAL' ? args[3]! : undefined;
       const value = kept === undefined ? undefined : this.strings.get(kept);
-      put(this.strings, strings);
+      forget();
       if (value !== undefined) this.strings.set(kept!, value);
-      put(this.lists, lists);
-      put(this.maps, maps);
       return reply;
     }
-  }
-
-  function put<Value>(target: Map<string, Value>, source: ReadonlyMap<string, Value>): void {
-    target.clear();
-    for (const [key, value] of source) target.set(key, value);
   }
 
   test.each(names.filter((name) => name !== 'queue' && name !== 'changes'))('%s sees it', async (name) => {
@@ -80,6 +71,21 @@ describe('a write in a hundred is acknowledged and lost:', () => {
     // The lost increment, and the answer that does not know of it.
     expect(calls.at(-1)!.reply).not.toBe(undefined);
     expect(calls.length).toBeLessThan(200);
+  });
+});
+
+describe.each(['bank', 'inventory'] as const)('%s', (name) => {
+  test.each(['scripts', 'transactions'])('sees the half that %s leave', async (kind) => {
+    const store = new Store();
+    store.undoes = { ...store.undoes, [kind]: false };
+    const [first] = await findingsOn(name, store);
+    expect(first?.text).toMatch(/in total, expected 800|orders refused or failed, but stored/);
+  });
+
+  test('sends nothing that fails, but its probe, to a server that does not undo', async () => {
+    const store = new Store();
+    store.undoes = { says: false, scripts: false, transactions: false };
+    expect([await findingsOn(name, store), store.failures]).toEqual([[], 1]);
   });
 });
 

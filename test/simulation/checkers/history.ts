@@ -29,7 +29,7 @@ import { parseMultibulk } from '../../../src/resp/multibulk.ts';
 import { parseReplies, plain } from '../../../src/resp/reply-parser.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { VERSION_BUCKETS } from '../../../src/store/keyspace/versions.ts';
-import { CHANNEL } from '../commands.ts';
+import { CHANNEL, mustFail, SCRIPTS } from '../commands.ts';
 import type { Origin } from '../origin.ts';
 import { Violation } from '../trace.ts';
 import { mayChangeNothing, Model, type Plain } from './model.ts';
@@ -178,6 +178,7 @@ export class History implements ApplySink {
     dropped: 0,
     heldForRoom: 0,
     refusedForRoom: 0,
+    undone: 0,
   };
 
   /** Returns true for a session of a node whose data differ. Its operations count as if they had got no reply. */
@@ -209,6 +210,10 @@ export class History implements ApplySink {
   /** Log time of the newest entry that a node has applied. */
   get timeMs(): number {
     return this.#machine.timeMs;
+  }
+
+  get machineVersion(): number {
+    return this.#machine.version;
   }
 
   get reportedPosition(): number {
@@ -459,6 +464,7 @@ export class History implements ApplySink {
     const retentionMs = this.#machine.settings['once-retention'] * 1000;
     if (record.hasId) this.once.applied(latin1(record.bytes, record.idStart, record.payload), args, reply, retentionMs);
     else if (!isRefused) this.#same(this.model.run(args), reply, args);
+    if (args[1] === SCRIPTS.spoil && !isRefused) this.counts.undone++;
     const operation = this.#found(record, payload, reply);
     if (args[0] === 'BLPOP' && Array.isArray(reply)) this.putBacks.popped(operation, reply);
   }
@@ -493,6 +499,11 @@ export class History implements ApplySink {
           'WATCH',
           `EXEC of operation ${operation.id} ran with ${key} = ${now}; it was ${value} when watched`,
         );
+    }
+    if (mustFail(operation.commands)) {
+      this.counts.undone++;
+      if (typeof reply === 'string') return;
+      throw new Violation('machine', `${describe(operation)} must fail, but answered ${text(reply)}`);
     }
     const expected: (Plain | undefined)[] = [];
     for (let i = 0, at = reader.position; i < count; i++) {

@@ -4,7 +4,7 @@
 // It covers strings and counters; history.ts covers the other types. Operations on several keys are split by key, which
 // loses some strictness. Keys with a TTL are left out, because this model has no time.
 import type { KeyCall } from '../../../src/cli/chaos/models.ts';
-import { SCRIPTS } from '../commands.ts';
+import { mustFail, SCRIPTS } from '../commands.ts';
 import type { Operation } from './history.ts';
 import type { Plain } from './model.ts';
 
@@ -22,7 +22,7 @@ export function callsByKey(operations: readonly Operation[]): ReadonlyMap<string
   const withDeadlines = new Set<string>();
   for (const operation of operations) {
     const { kind, reply } = operation;
-    if (kind === 'other' || operation.failed) continue;
+    if (kind === 'other' || operation.failed || mustFail(operation.commands)) continue;
     const isRead = kind === 'read' || kind === 'read-exec';
     const isKnown = reply !== undefined && !isError(reply);
     if (isRead && (!isKnown || operation.level !== 'linearizable')) continue;

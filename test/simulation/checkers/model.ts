@@ -144,6 +144,7 @@ export class Model {
     if (script === SCRIPTS.add) return this.#add(first, Number(second));
     if (script === SCRIPTS.claim && this.valueNow(first) === null) this.#put(first, second, -1);
     if (script === SCRIPTS.claim || script === SCRIPTS.peek) return this.valueNow(first);
+    if (script === SCRIPTS.regret) this.#add(first, Number(second));
     if (script !== SCRIPTS.move) return undefined;
     this.#add(first, -Number(third));
     return this.#add(second, Number(third));

@@ -2,6 +2,7 @@
 import type { Prng } from '../../../src/base/prng.ts';
 import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
+import { ON_PURPOSE } from '../commands.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Simulator } from '../simulator.ts';
 import { Violation } from '../trace.ts';
@@ -113,6 +114,7 @@ export abstract class Caller<W extends World> {
     const reply = replies.at(-1)!;
     const error = replies.find((one): one is string => typeof one === 'string' && one.startsWith('-'));
     if (error === undefined) return { fate: 'done', reply };
+    if (error === reply && error.includes(ON_PURPOSE)) return { fate: 'done', reply };
     // A connection that has seen an error may be inside a transaction.
     connection.close();
     if (error.startsWith('-UNCERTAIN ')) return { fate: 'unknown', reply, error };

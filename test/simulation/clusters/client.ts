@@ -1,15 +1,20 @@
 // Simulated client of several clusters. It tells the ledger what it was answered; ledger.ts describes the keys.
 import type { Arg } from '../../../src/server/links/connection.ts';
 import type { Plain } from '../checkers/model.ts';
+import { ATOMIC_EXEC, ON_PURPOSE, REFUSAL } from '../commands.ts';
 import { Violation } from '../trace.ts';
 import { Caller, type Commands, type Outcome, type Routine, type World } from './caller.ts';
 import { JOB_PREFIX, type Jobs, queuesOf } from './jobs.ts';
-import type { Ledger } from './ledger.ts';
+import { type Ledger, UNDONE } from './ledger.ts';
 
 export const READ_SCRIPT = "return redis.call('MGET', KEYS[1], ARGV[1])";
 const ADD_SCRIPT = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}";
+/** Fails with only one of the counters changed. */
+const HALF_SCRIPT = `redis.call('INCR', KEYS[1]) redis.call('RPUSH', ARGV[1], '${UNDONE}') error('${ON_PURPOSE}')`;
 
 export abstract class Client<W extends World> extends Caller<W> {
+  #counterUses = 0;
+
   /** Hash tags to use now. */
   protected abstract get tags(): readonly string[];
   protected abstract ledgerOf(tag: string): Ledger;
@@ -80,6 +85,9 @@ export abstract class Client<W extends World> extends Caller<W> {
       ['GET', x],
       ['INCRBY', x, '1'],
     ];
+    const half = ['EVAL', HALF_SCRIPT, 1, x, `${tag}q`];
+    const failed = ({ fate, reply }: Outcome): void => ledger.failed(tag, fate, reply);
+    const variant = ++this.#counterUses % 3;
     switch (this.prng.below(8)) {
       case 7:
         return note(read, yield* this.ask(tag, [['EVAL', READ_SCRIPT, 1, x, y]]));
@@ -88,10 +96,16 @@ export abstract class Client<W extends World> extends Caller<W> {
       case 1:
         return note(read, yield* this.ask(tag, [['MULTI'], ['GET', x], ['GET', y], ['EXEC']]));
       case 2:
-        return note(add, yield* this.ask(tag, [['MULTI'], ['INCR', x], ['INCR', y], ['EXEC']]));
+        if (variant === 0) return failed(yield* this.ask(tag, [['MULTI'], ['INCR', x], REFUSAL, ATOMIC_EXEC]));
+        return note(
+          add,
+          yield* this.ask(tag, [['MULTI'], ['INCR', x], ['INCR', y], variant === 1 ? ['EXEC'] : ATOMIC_EXEC]),
+        );
       case 3:
+        if (variant === 0) return failed(yield* this.ask(tag, [half]));
         return note(add, yield* this.ask(tag, [script]));
       case 4:
+        if (variant === 0) return yield* this.addOnce(tag, half, failed);
         return yield* this.addOnce(tag, script, (outcome) => note(add, outcome));
       case 5:
         return note(add, yield* this.#addWatchingMissing(tag, x, y));

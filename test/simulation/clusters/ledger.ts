@@ -1,6 +1,7 @@
 // Checks what the clients of several clusters were told, from their view alone. Each hash tag has:
 //   {tag}r          a register: its operations must be linearizable
-//   {tag}x, {tag}y  two counters that only change together: by EXEC, WATCH, a script, or ONCE. Linearizable, and equal
+//   {tag}x, {tag}y  two counters that only change together: by EXEC, WATCH, a script, or ONCE. Linearizable, and equal.
+//                   Scripts and atomic transactions that fail after they have changed one leave no trace
 //   {tag}m          a key that nobody writes. An EXEC that watches it or {tag}x gets nil only beside a write of it
 //   {tag}q          a queue: an acknowledged element is popped once or is still there; a refused one never shows
 //   {tag}kN         keys that are written once, some with a deadline: they stay, or once gone stay gone
@@ -9,6 +10,8 @@ import { type Answer, type KeyCall, stringModel } from '../../../src/cli/chaos/m
 import { Violation } from '../trace.ts';
 
 const JUDGE_STEPS_MAX = 100_000;
+/** Element that only scripts push which then fail. */
+export const UNDONE = 'undone';
 
 /** Fate of a write, as its client knows it. */
 export type Fate = 'done' | 'refused' | 'unknown';
@@ -32,7 +35,16 @@ export class Ledger {
   readonly #queues = new Map<string, Queue>();
   readonly #aborts: { readonly key: string; readonly fromMs: number; readonly toMs: number }[] = [];
   readonly written = new Map<string, Written>();
-  readonly counts = { done: 0, refused: 0, unknown: 0, popped: 0, 'seen expired': 0, linearizable: 0, undecided: 0 };
+  readonly counts = {
+    done: 0,
+    refused: 0,
+    unknown: 0,
+    undone: 0,
+    popped: 0,
+    'seen expired': 0,
+    linearizable: 0,
+    undecided: 0,
+  };
 
   /** Notes an operation on the key `args[1]`. */
   call(args: readonly string[], fate: Fate, reply: Answer, calledMs: number, nowMs: number): void {
@@ -42,6 +54,14 @@ export class Ledger {
     const isDone = fate === 'done';
     calls.push({ args, calledMs, reply: isDone ? reply : undefined, returnedMs: isDone ? nowMs : Infinity });
     this.#calls.set(args[1]!, calls);
+  }
+
+  /** Notes a write that must fail half way. */
+  failed(tag: string, fate: Fate, reply: Answer): void {
+    if (fate !== 'done') return;
+    if (!String(reply).startsWith('-'))
+      throw new Violation('whole', `a write of ${tag} that must fail gave ${String(reply)}`);
+    this.counts.undone++;
   }
 
   /** Notes an EXEC that got nil, with the time from its WATCH to its reply. */
@@ -74,6 +94,7 @@ export class Ledger {
   /** Notes an element that was popped, or that is in the queue at the end. */
   found(key: string, element: string): void {
     const { seen } = this.#queue(key);
+    if (element === UNDONE) throw new Violation('whole', `${key} has an element of a script that failed`);
     if (seen.has(element)) throw new Violation('once', `${key} has given ${element} twice`);
     seen.add(element);
     this.counts.popped++;
