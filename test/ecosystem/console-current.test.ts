@@ -7,7 +7,8 @@ import { patiently } from './lib/browser.ts';
 import { ConsoleProxy } from './lib/console-proxy.ts';
 import { consoleOf, ConsoleTab, httpPortOf, makeUser, withConsole } from './lib/console-tab.ts';
 
-const cluster = sharedCluster({ ownStores: true, nodeDirectives: withConsole });
+// Protected mode would refuse all that comes through a proxy.
+const cluster = sharedCluster({ ownStores: true, directives: ['--protected-mode', 'no'], nodeDirectives: withConsole });
 const tab = new ConsoleTab();
 
 async function open(page: string, node?: TestNode): Promise<TestNode> {

@@ -16,7 +16,7 @@ const tab = new ConsoleTab();
 const SINGLE = { nodes: 1, ownStores: true, nodeDirectives: withConsole };
 
 test('behind a proxy that ends TLS, a user logs in, writes and logs out', async () => {
-  const node = (await startCluster(SINGLE)).node(0);
+  const node = (await startCluster({ ...SINGLE, directives: ['--requirepass', 'of-default'] })).node(0);
   await makeUser(node, 'ada');
   const ca = new ThrowawayCa();
   onTestFinished(() => ca.dispose());
@@ -31,7 +31,7 @@ test('behind a proxy that ends TLS, a user logs in, writes and logs out', async 
 
   await tab.browser.go(proxy.url);
   await tab.browser.click('form.login button');
-  await tab.browser.sees('protected mode', '.fault');
+  await tab.browser.sees('This node requires a password.', '.fault');
   await tab.logIn('ada');
   await tab.browser.sees('Healthy', '.health');
   expect(await cookies()).toMatchObject([{ secure: true, httpOnly: true, sameSite: 'Strict' }]);

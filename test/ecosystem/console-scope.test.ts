@@ -140,7 +140,7 @@ test('the console of a standby says so on every page, and offers writes only onc
   expect(await countOf('.directive:has(em) button')).toBe(0);
   await browser.click('nav a', 'Users');
   await browser.sees('default', 'td');
-  expect(await countOf('main button')).toBe(0);
+  expect(await browser.sees('Refresh', 'main button')).toBe('Refresh');
   await browser.click('nav a', 'Commands');
   await browser.type('#command', 'DEL user:1');
   await browser.click('#run');
