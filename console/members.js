@@ -19,6 +19,8 @@ export function members(app) {
     });
 
   const load = async () => {
+    // The states and the offers depend on who leads, so wait for the first status.
+    if (app.status === undefined && app.statusError === undefined) return;
     const all = (await run(['HOLDFAST', 'MEMBERS'])).map(fieldsOf);
     const { status } = app;
     const leads = status?.state === 'leader';
