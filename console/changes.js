@@ -161,7 +161,10 @@ export const STREAM = {
   remove: (key, id = '0') => single(['XDEL', key, id], 'Removed.', 'There is no such entry.'),
 };
 
-/** Commands that make a key of each type but string. @type {Record<string, (key: Bytes, values: string[]) => Command>} */
+/**
+ * Commands that make a key of each type but string.
+ * @type {Record<string, (key: Bytes, values: string[]) => Command>}
+ */
 const FIRST_WRITES = {
   hash: (key, [name = '', value = '']) => ['HSET', key, name, value],
   list: (key, [element = '']) => ['RPUSH', key, element],

@@ -27,7 +27,10 @@ const PHASES = {
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {import('./key.js').Place} Place */
 /** @typedef {{ time: string, index: number, cause: string, command: string, after: string, sender: string }} Change */
-/** As in src/server/console/key-history.ts. @typedef {{ type: string, summary: string, elements: Bytes[][], isWhole: boolean }} Past */
+/**
+ * As in src/server/console/key-history.ts.
+ * @typedef {{ type: string, summary: string, elements: Bytes[][], isWhole: boolean }} Past
+ */
 /** @typedef {{ back: () => Promise<unknown>, made: (at: Place, maker: Element) => Promise<void> }} Events */
 
 /** Returns the commands by whose rights the node lets a user see a key's past, and restore it. @param {Bytes} key */
@@ -161,7 +164,10 @@ function pastValue(app, { elements, isWhole, type }) {
   return [isWhole && jsonSwitch(app, pre), pre];
 }
 
-/** Arranges the parts of a past element as the columns of its type. @param {string} type @param {Bytes[]} parts @param {number} index */
+/**
+ * Arranges the parts of a past element as the columns of its type.
+ * @param {string} type @param {Bytes[]} parts @param {number} index
+ */
 function columnsOf(type, parts, index) {
   if (type === 'list') return [String(index), ...parts];
   if (type === 'stream') return [parts[0], entryText(parts.slice(1))];

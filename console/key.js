@@ -1,4 +1,4 @@
-// The pane beside the list of keys. It shows one key with the actions on it, a key's history, or the form for a new key.
+// The pane beside the list of keys: one key with the actions on it, a key's history, or the form for a new key.
 import { errorOf, run, runAll } from './api.js';
 import { DICTIONARY, FILTER, JSON_DOCUMENT, KEY, TEXT } from './changes.js';
 import { DOCUMENT, documentView } from './document.js';
@@ -111,7 +111,10 @@ export class KeyPane {
     this.#events.moved();
   }
 
-  /** Shows a key that `maker` has written, unless the user has gone on to something else. @param {Place} at @param {Element} maker */
+  /**
+   * Shows a key that `maker` has written, unless the user has gone on to something else.
+   * @param {Place} at @param {Element} maker
+   */
   #showMade = async (at, maker) => {
     this.#events.changed();
     if (maker.isConnected) await this.#show(at);
@@ -166,7 +169,10 @@ export class KeyPane {
     return card;
   }
 
-  /** Returns the actions that apply to keys of every type. @param {View} view @param {Facts} facts @param {Position} position */
+  /**
+   * Returns the actions that apply to keys of every type.
+   * @param {View} view @param {Facts} facts @param {Position} position
+   */
   #actions({ app, at, may, write }, { ttlMs }, position) {
     const { db, key } = at;
     const seconds = ttlField('TTL, seconds', { id: 'ttl' });

@@ -45,7 +45,10 @@ export function keys(app) {
   let { folder } = linked;
   /** Undefined during a search by name, whose results are flat. @type {Listing | undefined} */
   let listing;
-  /** The listed keys by `latin1Of` their names, in the order of the scan. @type {Map<string, { at: Described, row: HTMLElement }>} */
+  /**
+   * The listed keys by `latin1Of` their names, in the order of the scan.
+   * @type {Map<string, { at: Described, row: HTMLElement }>}
+   */
   const rows = new Map();
   let isClosed = false;
   const trail = h('div.trail');

@@ -3,7 +3,10 @@
 
 /** @typedef {import('./format.js').Bytes} Bytes */
 
-/** The open key, and the database and the folder's path (folders.js) of the list. @typedef {{ at: import('./key.js').Place | undefined, db: number, folder: string }} Address */
+/**
+ * The open key, and the database and the folder's path (folders.js) of the list.
+ * @typedef {{ at: import('./key.js').Place | undefined, db: number, folder: string }} Address
+ */
 
 /** @param {string} latin1 */
 const encoded = (latin1) =>

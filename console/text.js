@@ -52,7 +52,10 @@ function editor({ app, at, write }, stored) {
   return form(app, 'form.editor', save, node, submit('button.main', { id: 'save' }, 'Write'));
 }
 
-/** Shows JSON indented, and returns a switch to the stored form. @param {import('./app.js').App} app @param {HTMLElement} pre */
+/**
+ * Shows JSON indented, and returns a switch to the stored form.
+ * @param {import('./app.js').App} app @param {HTMLElement} pre
+ */
 export function jsonSwitch(app, pre) {
   const stored = pre.textContent ?? '';
   const lines = indented(stored);

@@ -6,9 +6,18 @@ import { shown } from './format.js';
 /** @typedef {import('./format.js').Bytes} Bytes */
 /** @typedef {import('./api.js').Command} Command */
 /** @typedef {import('./forms.js').Control} Control */
-/** A field, an index, a member or an id, with its value or score. @typedef {{ name: Bytes, value?: Bytes, rank?: number }} Row */
-/** Start of a page: a cursor, an index or a bound of a range, or the one row to read. @typedef {string | number | { only: string }} From */
-/** A page of rows, and the start of the next page; null: there is none. @typedef {{ rows: Row[], next: From | null }} Stretch */
+/**
+ * A field, an index, a member or an id, with its value or score.
+ * @typedef {{ name: Bytes, value?: Bytes, rank?: number }} Row
+ */
+/**
+ * Start of a page: a cursor, an index or a bound of a range, or the one row to read.
+ * @typedef {string | number | { only: string }} From
+ */
+/**
+ * A page of rows, and the start of the next page; null: there is none.
+ * @typedef {{ rows: Row[], next: From | null }} Stretch
+ */
 /** @typedef {{ key: Bytes, isReversed: boolean, ask: (command: Command) => Promise<any> }} Source */
 /**
  * `orders` names the reversed order, which is shown first, and the stored one. `read` begins at the first row if `from`
