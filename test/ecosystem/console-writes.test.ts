@@ -209,7 +209,7 @@ test('a user is offered the keys and the actions that its rules allow, and needs
   expect(await page.texts('#edit')).toEqual([]);
   await page.browser.click('#new');
   await page.browser.sees('New key', '.value');
-  expect(await page.texts('#type option')).toEqual(['string']);
+  expect(await page.browser.eval("document.querySelector('#type').textContent")).toBe('string');
 });
 
 test('a row of a key that is written all the time can be changed after a question', async () => {
