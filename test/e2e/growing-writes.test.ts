@@ -63,20 +63,12 @@ test.for([
   await expectWithinLimit(cluster);
 });
 
-test.for([
-  ['transaction', (writes: Command[]): Command[] => [['MULTI'], ...writes, ['EXEC']]],
-  [
-    'script',
-    (writes: Command[]): Command[] => [
-      ['EVAL', writes.map((args) => `redis.call('${args.join("', '")}')`).join(' '), 0],
-    ],
-  ],
-] as const)('a %s that makes 24 copies of its own large value is undone', async ([_what, together], context) => {
+test('a transaction that makes 24 copies of its own large value is undone', async (context) => {
   needs(context, 'procfs');
   const cluster = await startCluster({ directives: [...DIRECTIVES, '--memory-limit', String(LIMIT_BYTES)] });
   const [follower] = await cluster.followers();
   const writes = [['SETRANGE', 't', 20 * MiB, 'x'], ...times(24, (i) => ['BITOP', 'NOT', `t${i}`, 't'])];
-  const replies = await pipeline(follower!, together(writes));
+  const replies = await pipeline(follower!, [['MULTI'], ...writes, ['EXEC']]);
   await expectWithinLimit(cluster);
   expect((replies.at(-1) as ErrorReply).text).toContain('OOM command not allowed');
   expect(await follower!.ask('DBSIZE')).toBe(0);

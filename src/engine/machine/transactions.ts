@@ -56,6 +56,10 @@ function targetsOf(spec: CommandSpec, args: Args, flag?: string): number[] {
   return positions;
 }
 
+function assertAllTaken({ entryIndex }: CommandContext, { end }: RecordView, at: number): void {
+  assert(at === end, () => `an EXEC in entry ${entryIndex} has bytes after its commands`);
+}
+
 export class Transactions {
   readonly #machine: Host;
   readonly #args: Args;
@@ -88,18 +92,20 @@ export class Transactions {
     const { reply, undo } = context;
     if (undo === undefined) {
       reply.array(commands);
-      for (let at = reader.position; at < record.end;) {
+      let at = reader.position;
+      for (let i = 0; i < commands; i++) {
         at = this.#takeQueued(context, record, at);
         this.#run(context, isFromHere ? sink : undefined);
       }
-      return;
+      return assertAllTaken(context, record, at);
     }
     const rewind = reply.rewinder?.();
     reply.array(commands);
     undo.begin(context, record.isAtomic);
     let error: string | undefined;
     try {
-      error = this.#runQueue(context, record, reader.position, isFromHere && !record.isAtomic ? sink : undefined);
+      const local = isFromHere && !record.isAtomic ? sink : undefined;
+      error = this.#runQueue(context, record, reader.position, commands, local);
     } finally {
       context.reply = reply;
     }
@@ -111,13 +117,19 @@ export class Transactions {
     this.#restoreSession = undefined;
   }
 
-  /** Runs the commands from `first` on, until the record is stopped. Returns the first error of an atomic EXEC. */
-  #runQueue(context: CommandContext, record: RecordView, first: number, sink?: ApplySink): string | undefined {
+  /** Runs `count` commands from `at` on, until the record is stopped. Returns the first error of an atomic EXEC. */
+  #runQueue(
+    context: CommandContext,
+    record: RecordView,
+    at: number,
+    count: number,
+    sink: ApplySink | undefined,
+  ): string | undefined {
     const { table } = this.#machine;
     const undo = context.undo!;
     const trap = record.isAtomic ? (context.reply = new ErrorTrap(context.reply, record.protocol)) : undefined;
     this.#restoreSession = undefined;
-    for (let at = first, number = 1; at < record.end && !undo.isStopped; number++) {
+    for (let number = 1; number <= count; number++) {
       const start = at;
       at = this.#takeQueued(context, record, at);
       const spec = table.lookup(this.#args);
@@ -131,7 +143,9 @@ export class Transactions {
       }
       if (trap?.text !== undefined)
         return `${trap.text} (command ${number} of the transaction, whose writes were undone)`;
+      if (undo.isStopped) return undefined;
     }
+    assertAllTaken(context, record, at);
     return undefined;
   }
 
