@@ -6,7 +6,15 @@
 //   leader, count against it.
 // - A held write gets a new grant. That one may refuse it only if no eviction and no freeing of memory would help.
 // - A cluster without a limit gets no grant, and an idle one none after its first.
-import { type Account, CEILING, LARGE_GROWTH_BYTES, MAXMEMORY, OVERDRAFT, wearOf } from '../commands/growth/room.ts';
+import {
+  type Account,
+  CEILING,
+  DRAINING_BYTES_MAX,
+  LARGE_GROWTH_BYTES,
+  MAXMEMORY,
+  OVERDRAFT,
+  wearOf,
+} from '../commands/growth/room.ts';
 import { RecordKind } from '../engine/machine/record-codec.ts';
 import { putGrant } from '../engine/machine/room-records.ts';
 import type { Eviction } from './eviction.ts';
@@ -96,9 +104,13 @@ export class RoomGrants implements Service {
     return Math.floor(excessBytesOf(this.#server.ceiling.lowest.bytes) / 2);
   }
 
-  /** Strings get spare room beyond their bounds, so the slack begins where the data have really stopped. */
+  /**
+   * Strings get spare room beyond their bounds, so the slack begins where the data have really stopped. Until then it is
+   * just enough for one script to pass the end.
+   */
   get #overdraftSlackBytes(): number {
-    return this.#shareBytes + (this.#overdrawnBytes === Infinity ? 0 : this.#overdrawnBytes - this.#overdraftEndBytes);
+    if (this.#overdrawnBytes === Infinity) return DRAINING_BYTES_MAX;
+    return this.#overdrawnBytes - this.#overdraftEndBytes + this.#shareBytes;
   }
 
   get #isDue(): boolean {

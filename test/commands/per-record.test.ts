@@ -12,5 +12,5 @@ test('a script that runs only on its client’s node takes no steps from one tha
     (await client.wire([['MULTI'], ...commands, ['EXEC']])).at(-1);
   // The other nodes skip the read, and so run the write.
   expect(await exec(['EVAL_RO', endless, 0], write)).toMatch(/budget of steps[^\n]*\n:1\r\n$/);
-  expect(await exec(['EVAL', endless, 0], write)).toMatch(/budget of steps[^\n]*\n-[^\n]*budget of steps/);
+  expect(await exec(['EVAL', endless, 0], write)).toMatch(/-EXECABORT .*budget of steps/);
 });

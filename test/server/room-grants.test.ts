@@ -273,11 +273,11 @@ describe.each([
 
   test('come to an end if they all look like draining, and run again once data are deleted', () => {
     const node = withJobs();
-    const small = `${POP} return redis.call('SETRANGE', ARGV[1], 50000, 'x')`;
-    const replies = ask(node, ...times(1000, (i) => script(small, i)));
+    const small = `${POP} return redis.call('COPY', 'small', ARGV[1])`;
+    const replies = ask(node, make('small', MiB / 8), ...times(250, (i) => script(small, i)));
     expect([replies.at(-1), usedBytes(node) < BYTES_MAX]).toEqual([expect.stringMatching(/^-OOM /), true]);
     ask(node, 'DEL template');
-    expect(ask(node, script(small, 1000))).toEqual([':50001']);
+    expect(ask(node, script(small, 250))).toEqual([':1']);
   });
 });
 

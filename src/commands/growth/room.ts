@@ -35,7 +35,7 @@ const WORKING_BYTES_FREE = 64 * MiB;
  */
 const RARE_GROWTH_BYTES = 8 * KiB;
 /** Sum below which a script may use the overdraft's slack. */
-const DRAINING_BYTES_MAX = 256 * KiB;
+export const DRAINING_BYTES_MAX = 256 * KiB;
 /** Sum up to which a write's key counts as new, which saves a lookup. */
 const ROUGH_SUM_BYTES_MAX = 64 * KiB;
 /** Factor by which a held sum asks for more, since its later writes are not known yet. */

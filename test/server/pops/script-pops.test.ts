@@ -63,11 +63,17 @@ describe('nothing is kept of a script', () => {
     ['that flushes an empty database', `${REMOVE} redis.call('SELECT', 1) redis.call('FLUSHDB') return 'b'`],
     ['that returns something else', `${REMOVE} return 'c'`],
     ['that returns nothing', REMOVE],
-    ['that fails', `${REMOVE} error('b', 0)`],
+    ['that returns an error', `${REMOVE} return redis.error_reply('b')`],
   ])('%s', (_, script) => {
     const { kept, other, worker } = queues();
     worker.ask('EVAL', script, 1, 'qz');
     expect([kept.size, other.ask('ZSCORE qz b')]).toEqual([0, null]);
+  });
+
+  test('that fails, whose member stays', () => {
+    const { kept, other, worker } = queues();
+    worker.ask('EVAL', `${REMOVE} error('b', 0)`, 1, 'qz');
+    expect([kept.size, other.ask('ZSCORE qz b')]).toEqual([0, '0.1']);
   });
 
   test('following one whose removal was not kept', () => {
