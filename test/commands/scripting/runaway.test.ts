@@ -87,7 +87,7 @@ test('however a script runs away, a step takes about as long', { tags: 'timed' }
     const { user, system } = process.cpuUsage(before);
     expect(reply, body).toMatch(/^-ERR Script used up its budget of (steps|memory) /);
     const nanoseconds =
-      ((user + system) * 1000) / (reply!.includes('after a write') ? AFTER_WRITE_FACTOR * STEPS : STEPS);
+      ((user + system) * 1000) / (reply!.includes('were undone') ? AFTER_WRITE_FACTOR * STEPS : STEPS);
     if (process.env['SCRIPT_COSTS'] !== undefined)
       console.log(`${nanoseconds.toFixed(1).padStart(8)} ns  ${reply!.slice(30, 36)}  ${body}`);
     if (nanoseconds > STEP_NANOSECONDS_MAX) slow.push(`${Math.round(nanoseconds)} ns: ${body}`);
