@@ -142,10 +142,15 @@ export class BlockJournal {
   #copy(source: Uint32Array, from: number, count: number): number {
     const place = this.#copiesEnd;
     this.#copiesEnd += 1 + count;
-    if (this.#copiesEnd > this.#copies.length) this.#copies = enlarged(this.#copies, this.#copiesEnd);
+    if (this.#copiesEnd > this.#copies.length) this.#replaceCopies(enlarged(this.#copies, this.#copiesEnd));
     this.#copies[place] = count;
     copyWords(source, from, this.#copies, place + 1, count);
     return place;
+  }
+
+  #replaceCopies(copies: Uint32Array<ArrayBuffer>): void {
+    this.#memory.discard(new Uint8Array(this.#copies.buffer));
+    this.#copies = copies;
   }
 
   // Ends. Each needs a Memory without a journal or a keeper, and leaves this journal empty.
@@ -209,7 +214,7 @@ export class BlockJournal {
     this.bornBytes = this.#heldCount = 0;
     this.#rows.clear();
     this.#copiesEnd = FIRST_PLACE;
-    if (this.#copies.length > RETAINED_WORDS_MAX) this.#copies = new Uint32Array(COPIES_WORDS_MIN);
+    if (this.#copies.length > RETAINED_WORDS_MAX) this.#replaceCopies(new Uint32Array(COPIES_WORDS_MIN));
     if (this.#held.length > RETAINED_WORDS_MAX) this.#held = new Uint32Array(COPIES_WORDS_MIN);
     if (this.#pinOf.size > 0) this.#pinOf.clear();
     if (this.#undoActions.length > 0) this.#undoActions.length = 0;

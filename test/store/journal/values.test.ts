@@ -1,4 +1,4 @@
-// Undoes random writes to values of many blocks. A twin that never ran them must have the same bytes.
+// Undoes random writes to values of every type. A twin that never ran them must have the same bytes.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
@@ -39,6 +39,36 @@ const OF_THE_KEY: readonly (readonly ArgList[])[] = [
   ],
 ];
 const ENDS: readonly ArgList[] = [['DEL', 'k'], ['SET', 'k', 'small'], ['MOVE', 'k', 1], NO_WRITE, NO_WRITE, NO_WRITE];
+
+/** Values in one piece. The hash and the set change their encodings on the way. */
+const PACKED_KINDS: Record<string, Kind> = {
+  'JSON document': {
+    make: [['JSON.SET', 'k', '$', JSON.stringify({ n: 0, list: [], text: 'x'.repeat(900) })]],
+    writes: (random) => [
+      ['JSON.NUMINCRBY', 'k', '$.n', 1],
+      ['JSON.ARRAPPEND', 'k', '$.list', JSON.stringify('y'.repeat(random.below(300)))],
+      ['JSON.ARRTRIM', 'k', '$.list', 1, -1],
+      ['JSON.CLEAR', 'k', '$.list'],
+    ],
+  },
+  'small hash': {
+    make: [['HSET', 'k', 'first', 1]],
+    writes: (random) => [
+      ['HSET', 'k', random.below(60), 'v'.repeat(random.chance(0.05) ? 100 : 60)],
+      ['HINCRBY', 'k', 'first', 1000],
+      ['HDEL', 'k', random.below(60)],
+    ],
+  },
+  'small set': {
+    make: [['SADD', 'k', 1000]],
+    writes: (random) => [
+      ['SADD', 'k', random.below(20), random.pick([1, 2, 2 ** 20, 2 ** 40])],
+      ['SADD', 'k', random.chance(0.2) ? 'm'.repeat(random.pick([5, 100])) : 0],
+      ['SREM', 'k', random.below(20)],
+      ['SUNIONSTORE', 'k', 'k', 'missing'],
+    ],
+  },
+};
 
 const run = (machine: Machine, args: ArgList): string =>
   apply(machine, command(...(args as readonly (string | number)[])))[0]!;
@@ -128,47 +158,48 @@ function frozen(machine: Machine): () => void {
   };
 }
 
-describe.each(Object.entries(KINDS))('an undone %s', { timeout: 10_000 * ROUNDS }, (name, kind) => {
-  test('equals its twin', () => compareWithTwin(kind, ROUNDS, false));
+describe.each(Object.entries({ ...KINDS, ...PACKED_KINDS }))(
+  'an undone %s',
+  { timeout: 10_000 * ROUNDS },
+  (name, kind) => {
+    test('equals its twin', () => compareWithTwin(kind, ROUNDS, false));
 
-  if (GO_COLD.includes(name)) test('equals its twin on a tier', () => compareWithTwin(kind, ROUNDS, true));
+    if (GO_COLD.includes(name) || name in PACKED_KINDS)
+      test('equals its twin on a tier', () => compareWithTwin(kind, ROUNDS, true));
 
-  // Strings and growing filters write to spare room, whose bytes are undefined.
-  if (/string|growing/.test(name)) return;
+    // Strings and growing filters write to spare room, whose bytes are undefined.
+    if (/string|growing/.test(name)) return;
 
-  test('leaves every older byte of the memory as it was', () => {
-    const seed = freshSeed();
-    const random = new Prng(seed);
-    const machine = made(kind);
-    const { journal } = machine.keyspace;
-    const segment = find(machine) >>> SEGMENT_SHIFT;
-    const allocate = Memory.prototype.allocate;
-    const born: { memory: Memory; at: number; bytes: number }[] = [];
-    const spy = vi.spyOn(Memory.prototype, 'allocate').mockImplementation(function (this: Memory, bytes) {
-      const h = allocate.call(this, bytes);
-      born.push({ memory: this, at: (h & UNIT_MASK) * UNIT_BYTES, bytes: this.usableBytes(h) });
-      return h;
-    });
+    test('leaves every older byte of the memory as it was', () => {
+      const seed = freshSeed();
+      const random = new Prng(seed);
+      const machine = made(kind);
+      const { journal } = machine.keyspace;
+      const segment = find(machine) >>> SEGMENT_SHIFT;
+      const spy = vi.spyOn(Memory.prototype, 'allocate');
     onTestFinished(() => spy.mockRestore());
-    run(machine, ['SET', 'other', 'key']);
-    const { memory } = born[0]!;
-    for (let round = 1; round <= 2 * ROUNDS; round++) {
-      while (machine.keyspace.rehashStep(10_000));
-      const before = memory.bytes[segment]!.slice(0, memory.segments.pages[segment]!.touched * PAGE_BYTES);
-      const writes = [...someWrites(kind, random, round), random.pick(ENDS)];
-      born.length = 0;
-      spy.mockClear();
-      journal.begin();
-      for (const args of writes) run(machine, args);
-      journal.undo();
-      const after = memory.bytes[segment]!.slice(0, before.length);
-      for (const { at, bytes } of born) for (const copy of [before, after]) copy.fill(0, at, at + bytes);
-      expect(isSame(before, after), `seed ${seed}: ${writes.map(([name]) => name).join()}`).toBe(true);
-      run(machine, random.pick(kind.writes(random, round)));
-      if (find(machine) === 0) return;
-    }
-  });
-});
+      run(machine, ['SET', 'other', 'key']);
+      const memory = spy.mock.contexts[0] as Memory;
+      for (let round = 1; round <= 2 * ROUNDS; round++) {
+        while (machine.keyspace.rehashStep(10_000));
+        const before = memory.bytes[segment]!.slice(0, memory.segments.pages[segment]!.touched * PAGE_BYTES);
+        const writes = [...someWrites(kind, random, round), random.pick(ENDS)];
+          spy.mockClear();
+        journal.begin();
+        for (const args of writes) run(machine, args);
+        journal.undo();
+        const after = memory.bytes[segment]!.slice(0, before.length);
+        for (const [i, [bytes]] of spy.mock.calls.entries()) {
+        const at = ((spy.mock.results[i]!.value as number) & UNIT_MASK) * UNIT_BYTES;
+        for (const copy of [before, after]) copy.fill(0, at, at + memory.roundUp(bytes));
+      }
+        expect(isSame(before, after), `seed ${seed}: ${writes.map(([name]) => name).join()}`).toBe(true);
+        run(machine, random.pick(kind.writes(random, round)));
+        if (find(machine) === 0) return;
+      }
+    });
+  },
+);
 
 test.each([
   ['string', stringOf(17 * MiB)],
