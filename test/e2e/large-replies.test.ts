@@ -71,9 +71,9 @@ test('memory that unread replies have taken goes to the data, within the limit',
   needs(context, 'procfs');
   const { cluster, leader } = await start();
   const sockets = Array.from({ length: 8 }, () => net.connect({ host: '127.0.0.1', port: leader.port }));
-  // The node may close these clients.
+  // Only a client that still sends gets more than its allowance. The node may close these clients.
   for (const socket of sockets)
-    socket.on('error', () => undefined).write(repeated(100, GET).map(encodeCommand).join(''));
+    socket.on('error', () => undefined).write(repeated(20_000, GET).map(encodeCommand).join(''));
   const usedBytes = async (): Promise<number> =>
     Number(/^clients_budget_used:(\d+)/m.exec(String(await leader.ask('INFO', 'clients')))?.[1]);
   await expect.poll(usedBytes, { timeout: 20_000 }).toBeGreaterThan(150 * MiB);
