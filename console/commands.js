@@ -163,7 +163,7 @@ async function select([, number, ...rest]) {
 
 /** Shows a line at once, and returns a function that puts its reply below it. @param {string} line */
 function addEntry(line) {
-  const reply = h('pre.dim', '…');
+  const reply = h('pre', '…');
   output.querySelector('.none')?.remove();
   output.prepend(h('div', h('b.mono', line), reply));
   while (output.childElementCount > LINES_KEPT) output.lastElementChild?.remove();
