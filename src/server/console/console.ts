@@ -267,18 +267,18 @@ export class Console implements HttpApp {
     const readOnly = this.#readOnly;
     switch (`${request.method} ${name}`) {
       case 'POST may':
-        return json(...this.#keyWrites.may(login, body));
+        return jsonOfPair(this.#keyWrites.may(login, body));
       case 'GET write-id':
         return json(200, this.#keyWrites.newId(login));
       case 'POST write':
-        return json(...(await this.#keyWrites.write(login, body, readOnly)));
+        return jsonOfPair(await this.#keyWrites.write(login, body, readOnly));
       case 'POST key-history':
-        return json(...(await this.#keyHistory.changes(login, body)));
+        return jsonOfPair(await this.#keyHistory.changes(login, body));
       case 'POST past-value':
-        return json(...(await this.#keyHistory.content(login, body)));
+        return jsonOfPair(await this.#keyHistory.content(login, body));
       case 'POST bring-back':
         if (readOnly !== undefined) return json(400, { error: `Bringing a key back writes, and ${readOnly}.` });
-        return json(...(await this.#keyHistory.bringBack(login, body)));
+        return jsonOfPair(await this.#keyHistory.bringBack(login, body));
       case 'GET replay':
         return json(200, this.#keyHistory.progress(login));
       case 'POST replay-stop':
@@ -391,6 +391,8 @@ function json(status: number, value: unknown, headers: Readonly<Record<string, s
     body: JSON.stringify(value),
   };
 }
+
+const jsonOfPair = ([status, value]: readonly [number, unknown]): HttpAnswer => json(status, value);
 
 /** Contains the port: a host's cookies go to all its ports, and several nodes may run there. */
 const cookieName = ({ localAddr }: HttpRequest): string =>
