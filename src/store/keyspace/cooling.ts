@@ -5,12 +5,10 @@
 // The hand moves only while the keyspace takes more than `tier-memory`, and each new byte pays for a part of its way.
 // So writes slow down as much as cooling needs, and little if nothing is left that can go cold.
 import { KiB, MiB } from '../../base/limits.ts';
-import { BIG_BYTES } from '../memory/allocator.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
-import { COLD_BYTES_MIN } from '../tier/tier.ts';
+import { mayGoCold } from './cold-kinds.ts';
 import type { KeyTable } from './key-table.ts';
 import type { KeyspaceContext } from './keyspace-context.ts';
-import { Encoding, type Handle, ValueType } from './types.ts';
 import { COOL_FROM_START, COOLED_TO_END } from './value-kinds.ts';
 
 /**
@@ -30,28 +28,11 @@ const ALL_LOOKS = 256;
 const ALL_PASSING_BYTES = 4 * KiB;
 /** Most such rounds in one entry. A script of a million calls on one large value would be ended as a poison record. */
 const ALL_ROUNDS_MAX = 1000;
-/** Largest hash or set that goes cold. A read of one field loads them all. */
-const COLD_TABLE_BYTES_MAX = MiB;
 /**
  * New memory from which a script or a transaction moves the hand. Only the keys that it has written can go cold before
  * its end, so a smaller one leaves the choice among all keys to the next command.
  */
 const JOURNALED_BYTES_MIN = 4 * MiB;
-
-/** True if a hot value is of a kind and a size that go cold. */
-export function mayGoCold({ cold, fields, records }: KeyspaceContext, h: Handle): boolean {
-  if (cold!.extents.isFull) return false;
-  const bytesMin = cold!.tier.coolsAll ? 1 : COLD_BYTES_MIN;
-  const kind = records.kind(h);
-  if (kind !== undefined) {
-    const bytes = records.rootBytes(h);
-    if (kind !== fields) return kind.coolParts !== undefined && bytes >= bytesMin;
-    return bytes >= bytesMin && bytes <= COLD_TABLE_BYTES_MAX && !records.hasRunOut(h, Infinity);
-  }
-  const [length, type] = [records.length(h), records.type(h)];
-  const staysHot = type === ValueType.list || type === ValueType.zset || records.encoding(h) === Encoding.int;
-  return length >= bytesMin && length <= BIG_BYTES && !staysHot;
-}
 
 export class Cooling {
   readonly #internals: KeyspaceContext;

@@ -14,20 +14,30 @@
 // - The journal's size differs from node to node, and decides nothing. Only `priceBytes` may.
 import { assert } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
+import type { Memory } from '../memory/allocator.ts';
 import { BlockJournal } from '../memory/block-journal.ts';
 import { copyWords } from '../memory/bytes.ts';
 import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { NO_ROW, RowIndex } from '../memory/row-index.ts';
-import type { KeyspaceContext } from './keyspace-context.ts';
-import { TableTotals } from './table-totals.ts';
+import type { Pins } from './pins.ts';
+import { TableTotals, type TotalsContext } from './table-totals.ts';
 import type { Handle } from './types.ts';
+import type { Versions } from './versions.ts';
 
 /** Prices: of a key's record without its name, of one change of a rooted value, and the most for each of its elements. */
 const RECORD_PRICE_BYTES = 128;
 const ROOTED_CHANGE_PRICE_BYTES = 2 * KiB;
 const ELEMENT_PRICE_BYTES = 256;
 const KEY_PRICE_BYTES_MAX = 0xffff_ffff;
+
+/** Part of the keyspace's context that is used here. */
+interface JournalContext extends TotalsContext {
+  readonly memory: Memory;
+  readonly pins: Pins;
+  readonly versions: Versions;
+  discardRecord(h: Handle): void;
+}
 
 /** State of a key table outside its blocks. */
 export interface TableState {
@@ -63,9 +73,9 @@ class Level implements ExpiryCounts {
   notedVersions = 0;
   expiredKeys = 0;
   expiredFields = 0;
-  readonly #internals: KeyspaceContext;
+  readonly #internals: JournalContext;
 
-  constructor(internals: KeyspaceContext) {
+  constructor(internals: JournalContext) {
     this.#internals = internals;
     this.blocks = new BlockJournal(internals.memory);
   }
@@ -101,14 +111,14 @@ export class Journal {
    * Creating and removing keys cost nothing.
    */
   priceBytes = 0;
-  readonly #internals: KeyspaceContext;
+  readonly #internals: JournalContext;
   readonly #counts: ExpiryCounts;
   /** Open levels, the outermost first, and then those that wait to be used again. */
   readonly #levels: Level[] = [];
   /** Bytes that further changes of a key can still cost, by its hash and its database. */
   readonly #unpriced = new RowIndex();
 
-  constructor(internals: KeyspaceContext, counts: ExpiryCounts) {
+  constructor(internals: JournalContext, counts: ExpiryCounts) {
     this.#internals = internals;
     this.#counts = counts;
   }

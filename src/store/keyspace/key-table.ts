@@ -17,7 +17,7 @@ import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
 import { SEGMENT_SHIFT } from '../memory/segments.ts';
 import type { ColdValues } from '../tier/cold-values.ts';
-import { mayGoCold } from './cooling.ts';
+import { mayGoCold } from './cold-kinds.ts';
 import { DIGEST_CHUNK_BYTES, digestChunks, Lanes } from './digest.ts';
 import { FrozenTable, type KeepKey } from './frozen-table.ts';
 import type { TableState } from './journal.ts';

@@ -1,24 +1,30 @@
 // Sums over the keys of one table: digest, memory, and the counts by size. The journal saves and restores them as one.
 import type { Lanes } from './digest.ts';
 import { KeySizes } from './key-sizes.ts';
-import type { KeyspaceContext } from './keyspace-context.ts';
 import { LARGE_VALUE_BYTES, LargeValues, packedLoadBytes } from './large-values.ts';
 import { LongDigests } from './long-digests.ts';
+import type { Records } from './record.ts';
 import type { Handle } from './types.ts';
+
+/** Part of the keyspace's context that is read here. */
+export interface TotalsContext {
+  readonly records: Records;
+  readonly rdbBytesPerByte: readonly (number | undefined)[];
+}
 
 export class TableTotals {
   readonly longDigests: LongDigests;
   /** Counts them by the memory that loading one takes. */
   readonly largeValues = new LargeValues();
   readonly sizes: KeySizes;
-  readonly #internals: KeyspaceContext;
+  readonly #internals: TotalsContext;
   /** Sum of the keys' digests, without what is in `longDigests`. */
   #digestLow = 0;
   #digestHigh = 0;
   /** Sum of `memoryUsage` over all keys. An array, since changing a double in a field allocates. */
   readonly #keyBytes = new Float64Array(1);
 
-  constructor(internals: KeyspaceContext) {
+  constructor(internals: TotalsContext) {
     this.#internals = internals;
     this.longDigests = new LongDigests(internals.records);
     this.sizes = new KeySizes(internals.records);

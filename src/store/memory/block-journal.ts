@@ -10,7 +10,6 @@
 // - A pin gets a freed block only at the commit, since an undo would have to take it away again.
 // Hot: indexes typed arrays directly.
 import { KiB, MiB } from '../../base/limits.ts';
-import type { Memory } from './allocator.ts';
 import { copyWords } from './bytes.ts';
 import { type BlockId, type BlockKeeper, isBigId } from './pin-hooks.ts';
 import { NO_ROW, RowIndex } from './row-index.ts';
@@ -34,12 +33,26 @@ const RETAINED_WORDS_MAX = MiB / 4;
 const firstWordOf = (id: BlockId): number => (isBigId(id) ? 0 : (id & UNIT_MASK) << 1);
 const offsetOf = (part: number): number => (part === WHOLE ? 0 : (part - FIRST_PIECE) * PIECE_WORDS);
 
+/** Part of Memory (allocator.ts) that is used here. */
+interface JournaledMemory {
+  readonly words: readonly Uint32Array[];
+  readonly bigWords: readonly Uint32Array[];
+  keeper: BlockKeeper | undefined;
+  discard(bytes: Uint8Array): void;
+  bytesOf(id: BlockId): number;
+  usableBytes(id: BlockId): number;
+  setBigUsedBytes(number: BlockId, bytes: number): void;
+  unhold(id: BlockId): void;
+  freeHeld(id: BlockId): void;
+  freeAny(id: BlockId): void;
+}
+
 export class BlockJournal {
   /** False until a key changes. Streams keep the records that they read too, which a mere reader should not pay for. */
   isKeeping = false;
   /** Bytes of the born blocks that are in use. */
   bornBytes = 0;
-  readonly #memory: Memory;
+  readonly #memory: JournaledMemory;
   readonly #rows = new RowIndex();
   /** Copies, each its number of words and then these. */
   #copies = new Uint32Array(COPIES_WORDS_MIN);
@@ -48,11 +61,11 @@ export class BlockJournal {
   #held = new Uint32Array(COPIES_WORDS_MIN);
   #heldCount = 0;
   /** Pins that need a held block. */
-  readonly #pinOf = new Map<BlockId, BlockKeeper>();
+  readonly #keeperOf = new Map<BlockId, BlockKeeper>();
   readonly #undoActions: (() => void)[] = [];
   readonly #commitActions: (() => void)[] = [];
 
-  constructor(memory: Memory) {
+  constructor(memory: JournaledMemory) {
     this.#memory = memory;
   }
 
@@ -117,8 +130,8 @@ export class BlockJournal {
   }
 
   /** Reports a block that is about to be freed, and the pin that needs it. Returns true if it must stay as it is. */
-  holds(id: BlockId, pin: BlockKeeper | undefined): boolean {
-    if (pin !== undefined) this.#pinOf.set(id, pin);
+  holds(id: BlockId, keeper: BlockKeeper | undefined): boolean {
+    if (keeper !== undefined) this.#keeperOf.set(id, keeper);
     else if (this.isBorn(id)) {
       this.#setState(id, GONE);
       this.bornBytes -= this.#memory.bytesOf(id);
@@ -174,7 +187,7 @@ export class BlockJournal {
   commit(): void {
     const memory = this.#memory;
     for (let i = 0; i < this.#heldCount; i++) {
-      memory.keeper = this.#pinOfHeld(i);
+      memory.keeper = this.#keeperOfHeld(i);
       memory.freeHeld(this.#held[i]!);
     }
     memory.keeper = undefined;
@@ -193,7 +206,7 @@ export class BlockJournal {
       else if (value !== GONE && !outer.covers(id)) outer.#takeCopy(id, part, this.#copies, value);
     }
     for (let i = 0; i < this.#heldCount; i++)
-      if (!outer.holds(this.#held[i]!, this.#pinOfHeld(i))) this.#memory.freeHeld(this.#held[i]!);
+      if (!outer.holds(this.#held[i]!, this.#keeperOfHeld(i))) this.#memory.freeHeld(this.#held[i]!);
     for (const action of this.#undoActions) outer.onUndo(action);
     for (const action of this.#commitActions) outer.onCommit(action);
     this.#clear();
@@ -205,8 +218,8 @@ export class BlockJournal {
       this.#rows.add(id, part, this.#copy(copies, place + 1, copies[place]!));
   }
 
-  #pinOfHeld(i: number): BlockKeeper | undefined {
-    return this.#pinOf.size === 0 ? undefined : this.#pinOf.get(this.#held[i]!);
+  #keeperOfHeld(i: number): BlockKeeper | undefined {
+    return this.#keeperOf.size === 0 ? undefined : this.#keeperOf.get(this.#held[i]!);
   }
 
   #clear(): void {
@@ -216,7 +229,7 @@ export class BlockJournal {
     this.#copiesEnd = FIRST_PLACE;
     if (this.#copies.length > RETAINED_WORDS_MAX) this.#replaceCopies(new Uint32Array(COPIES_WORDS_MIN));
     if (this.#held.length > RETAINED_WORDS_MAX) this.#held = new Uint32Array(COPIES_WORDS_MIN);
-    if (this.#pinOf.size > 0) this.#pinOf.clear();
+    if (this.#keeperOf.size > 0) this.#keeperOf.clear();
     if (this.#undoActions.length > 0) this.#undoActions.length = 0;
     if (this.#commitActions.length > 0) this.#commitActions.length = 0;
   }

@@ -177,22 +177,22 @@ describe.each(Object.entries({ ...KINDS, ...PACKED_KINDS }))(
       const { journal } = machine.keyspace;
       const segment = find(machine) >>> SEGMENT_SHIFT;
       const spy = vi.spyOn(Memory.prototype, 'allocate');
-    onTestFinished(() => spy.mockRestore());
+      onTestFinished(() => spy.mockRestore());
       run(machine, ['SET', 'other', 'key']);
       const memory = spy.mock.contexts[0] as Memory;
       for (let round = 1; round <= 2 * ROUNDS; round++) {
         while (machine.keyspace.rehashStep(10_000));
         const before = memory.bytes[segment]!.slice(0, memory.segments.pages[segment]!.touched * PAGE_BYTES);
         const writes = [...someWrites(kind, random, round), random.pick(ENDS)];
-          spy.mockClear();
+        spy.mockClear();
         journal.begin();
         for (const args of writes) run(machine, args);
         journal.undo();
         const after = memory.bytes[segment]!.slice(0, before.length);
         for (const [i, [bytes]] of spy.mock.calls.entries()) {
-        const at = ((spy.mock.results[i]!.value as number) & UNIT_MASK) * UNIT_BYTES;
-        for (const copy of [before, after]) copy.fill(0, at, at + memory.roundUp(bytes));
-      }
+          const at = ((spy.mock.results[i]!.value as number) & UNIT_MASK) * UNIT_BYTES;
+          for (const copy of [before, after]) copy.fill(0, at, at + memory.roundUp(bytes));
+        }
         expect(isSame(before, after), `seed ${seed}: ${writes.map(([name]) => name).join()}`).toBe(true);
         run(machine, random.pick(kind.writes(random, round)));
         if (find(machine) === 0) return;
