@@ -146,12 +146,12 @@ test('a typed value stays when the TTL is set, and a typed name when the value i
   await page.browser.type(KEY_TTL, '360000');
   expect(await page.answerTo('.edit button', 'Expire')).toBe('The TTL is set.');
   await page.browser.sees('TTL 4 days', '#key');
-  expect(await page.valueOf('#content textarea')).toBe('typed');
+  expect(await page.typedIn('#content textarea')).toBe('typed');
   await page.pictures('string');
   expect(await page.answerTo('#save')).toBe('Written.');
   await page.browser.type('#content textarea', 'again');
   expect(await page.answerTo('#save')).toBe('Written.');
-  expect([await page.node.ask('GET', 'k'), await page.valueOf('#new-name')]).toEqual(['again', 'later']);
+  expect([await page.node.ask('GET', 'k'), await page.typedIn('#new-name')]).toEqual(['again', 'later']);
   expect(await page.answerTo('#persist')).toBe('The TTL is removed.');
 });
 
@@ -169,7 +169,7 @@ test.each([
   await page.browser.click('dialog button', 'Cancel');
   await until('the address of the key', async () => (await page.browser.eval('location.hash')) === '#keys/0/k');
   await until('the question to close', async () => (await page.texts('dialog')).length === 0);
-  expect(await page.valueOf('#content textarea')).toBe('typed');
+  expect(await page.typedIn('#content textarea')).toBe('typed');
   await page.browser.click(selector, text);
   await page.browser.click('#confirm');
   await until('the editor to close', async () => (await page.texts('#content textarea')).length === 0);

@@ -52,7 +52,7 @@ export class KeyBrowser extends ConsoleTab {
     await until('the action to end', async () => (await this.texts('[aria-busy=true]')).length === 0);
   }
 
-  valueOf(selector: string): Promise<string> {
+  typedIn(selector: string): Promise<string> {
     return this.browser.eval(`document.querySelector(${JSON.stringify(selector)}).value`);
   }
 
