@@ -17,7 +17,7 @@ import { History, type HistoryFile } from './history.ts';
 import { answerHotKeys, type HotKeysHost, watchHotKeys } from './hot-keys.ts';
 import { jsonOf, commandFromJson } from './json-replies.ts';
 import { KeyHistory, type StartReplay } from './key-history.ts';
-import { type Answer, KeyWrites } from './key-write.ts';
+import { KeyWrites } from './key-write.ts';
 import type { ArgList } from './local-client.ts';
 import { type Login, Logins } from './logins.ts';
 import { REQUEST_ID_CHARS_MAX } from './recent-answers.ts';
@@ -393,8 +393,6 @@ function json(status: number, value: unknown, headers: Readonly<Record<string, s
 }
 
 const jsonOfPair = ([status, value]: readonly [number, unknown]): HttpAnswer => json(status, value);
-
-const jsonAnswer = ([status, body]: Answer): HttpAnswer => json(status, body);
 
 /** Contains the port: a host's cookies go to all its ports, and several nodes may run there. */
 const cookieName = ({ localAddr }: HttpRequest): string =>
