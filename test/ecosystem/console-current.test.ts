@@ -133,13 +133,12 @@ test('under "All nodes" the figures are those of all nodes, and name a missing o
 
 test('during an election, no alert asks for the majority that is up', async () => {
   const electing = await startCluster({ nodeDirectives: withConsole });
-  await makeUser(electing.node(0), 'ada');
-  await electing.sameDigest();
   await Promise.all(electing.nodes.map((node) => node.kill9()));
   // The long timeout holds the members in their election while the page looks.
   for (const node of electing.nodes) node.start('--election-timeout-ms', '60000');
   await patiently('the console', async () => (await fetch(consoleOf(electing.node(0)))).ok);
-  await tab.open(consoleOf(electing.node(0)), 'ada');
+  await tab.browser.go(consoleOf(electing.node(0)));
+  await tab.browser.click('form.login button');
   await patiently('an alert that blames no majority', async () => {
     const [alerts = ''] = await tab.texts('.alerts');
     return alerts.includes('knows no leader') && !alerts.includes('majority');
