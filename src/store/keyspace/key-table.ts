@@ -632,9 +632,9 @@ export class KeyTable {
 
   /** Adds a complete record as the last key of the order. */
   #bringIn(h: Handle): void {
-    const { dictionary, memory, records, versions } = this.internals;
+    const { dictionary, records, versions } = this.internals;
     this.willChange();
-    memory.keepForUndo(h);
+    // For an undo of MOVE, this keeps the record's first bytes: its positions and its version.
     dictionary.insert(this.keys, 0, h);
     this.internals.changes?.added(this.#number, h);
     if (records.isVolatile(h)) this.addVolatile(h);

@@ -231,14 +231,15 @@ export class LinearHashTable {
 
   /**
    * Frees pages from the last one on, and with `free` also their records: about `budget` of both. Returns the budget
-   * left, at least 1 once all words are zeros. Until then only this function may be called.
+   * left, at least 1 once all words are zeros. Until then only this function may be called. `free` is for
+   * a table that no key has had, since no undo restores the pages that it empties.
    */
   freeSome(words: Uint32Array, at: number, budget: number, free?: (handle: Handle) => void): number {
     const memory = this.#memory;
     let left = budget;
     while (left > 0 && words[at + PAGES]! > 0) {
       const page = this.#pages.get(words, at + PAGES, words[at + PAGES]! - 1);
-      const own = memory.wordsToChange(page);
+      const own = memory.words[page >>> SEGMENT_SHIFT]!;
       const word = (page & UNIT_MASK) << 1;
       const handles = word + 1 + (own[word]! >>> (PLACES_SHIFT + 2));
       if (free !== undefined) {

@@ -23,7 +23,7 @@ type Setting = keyof typeof SETTINGS;
 /** Runs its arguments as a command. The first is the version of the protocol. */
 const CALL = 'redis.setresp(tonumber(ARGV[1])) return {redis.pcall(unpack(ARGV, 2))}';
 
-const SPECS: ReadonlyMap<string, CommandSpec> = new Map(
+export const SPECS: ReadonlyMap<string, CommandSpec> = new Map(
   table.specs.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]).map((spec) => [table.fullName(spec), spec]),
 );
 const callable = new CallableCommands(table);
@@ -39,7 +39,7 @@ const NAMES = Object.keys(MAKES).filter(
   (name) => CALLABLE.includes(name) || (name in WRITES && !/^acl|^holdfast\|shardtake/.test(name)),
 );
 
-const isForAnyType = (name: string): boolean => SPECS.get(name)!.group === 'generic' || name === 'memory|usage';
+export const isForAnyType = (name: string): boolean => SPECS.get(name)!.group === 'generic' || name === 'memory|usage';
 
 export interface PlannedEntry {
   readonly entry: Uint8Array;

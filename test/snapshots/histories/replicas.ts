@@ -63,7 +63,7 @@ class RestlessMemory extends Memory {
 }
 
 /** Returns a machine whose keys grow idle, unlike those of a restored one. */
-function machineOf(definition: MachineDefinition, memory?: Memory): Machine {
+export function machineOf(definition: MachineDefinition, memory?: Memory): Machine {
   const machine: Machine = new Machine(definition, silentReport, () => machine.timeMs, memory && { memory });
   return machine;
 }
@@ -76,7 +76,7 @@ function reload(replica: Replica, from: Replica, random: Prng, counts: HistoryCo
   counts.reloads++;
 }
 
-const reloaded = (counts: HistoryCounts): Replica => ({
+export const reloaded = (counts: HistoryCounts): Replica => ({
   history: 'is reloaded',
   machine: machineOf(DEFINITION),
   hasClients: true,
@@ -85,7 +85,7 @@ const reloaded = (counts: HistoryCounts): Replica => ({
   },
 });
 
-const defragmented = (counts: HistoryCounts, memory = new RestlessMemory(counts)): Replica => ({
+export const defragmented = (counts: HistoryCounts, memory = new RestlessMemory(counts)): Replica => ({
   history: 'is defragmented',
   machine: machineOf(DEFINITION, memory),
   hasClients: true,
@@ -98,7 +98,7 @@ const defragmented = (counts: HistoryCounts, memory = new RestlessMemory(counts)
   },
 });
 
-function tiered(counts: HistoryCounts): Replica {
+export function tiered(counts: HistoryCounts): Replica {
   const disk = new MemoryDisk();
   const tier = eagerTier(disk);
   return {
@@ -127,7 +127,7 @@ class ReportingStream extends EffectStream {
   }
 }
 
-function listened(counts: HistoryCounts, onRan: (context: CommandContext) => void): Replica {
+export function listened(counts: HistoryCounts, onRan: (context: CommandContext) => void): Replica {
   const machine = machineOf(DEFINITION);
   const stream = (machine.listener = Object.assign(new ReportingStream(() => machine), { onRan }));
   const listener = {
