@@ -2,7 +2,7 @@
 import { assert } from './assert.ts';
 import { RECORD_WORK_MAX } from './limits.ts';
 
-/** Factor by which a record's steps and work grow with its first write: a cut would leave it half done from then on. */
+/** Factor by which a record's steps and work grow with its first write: long batches that write are common. */
 export const AFTER_WRITE_FACTOR = 4;
 /** Default of `script-steps-max`. */
 export const SCRIPT_STEPS_DEFAULT = 500_000_000;

@@ -97,7 +97,7 @@ export class ReplicatedSettings {
   'memcached-maxmemory' = UNDECIDED;
   /** Index in NO_OR_YES. */
   'cluster-enabled' = UNDECIDED;
-  /** Bytes that a script may allocate until its record's first write; 0: no limit of its own. The leader sets it. */
+  /** Bytes that a script may allocate; 0: no limit of its own. The leader sets it. */
   'script-bytes-ceiling' = 0;
 }
 

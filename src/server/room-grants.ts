@@ -13,6 +13,7 @@ import {
   LARGE_GROWTH_BYTES,
   MAXMEMORY,
   OVERDRAFT,
+  RENEWED_SHARE,
   wearOf,
 } from '../commands/growth/room.ts';
 import { RecordKind } from '../engine/machine/record-codec.ts';
@@ -24,9 +25,6 @@ import type { MemoryJudges } from './memory-gate.ts';
 import type { Service } from './service.ts';
 
 type Host = Pick<ServerHost, 'ceiling' | 'engine'>;
-
-/** Share of a grant that may be spent, or be too low, before the leader renews it. */
-const RENEWED_SHARE = 1 / 4;
 
 /** Returns whether an account differs so much from the real room that it should be renewed. */
 function isOutdated(account: Account | undefined, roomBytes: number): boolean {
@@ -95,9 +93,12 @@ export class RoomGrants implements Service {
     if (bytes === 0 || engine.loading) return void (this.#overdraftEndBytes = Infinity);
     const shareBytes = this.#shareBytes;
     const sinceBytes = Math.min(this.#overdraftEndBytes, ceiling.heldBytes + shareBytes);
-    this.#overdraftEndBytes = Math.max(bytes + 3 * shareBytes, sinceBytes);
-    const isOverdrawn = ceiling.heldBytes >= this.#overdraftEndBytes;
-    this.#overdrawnBytes = isOverdrawn ? Math.min(this.#overdrawnBytes, ceiling.heldBytes) : Infinity;
+    // While `maxmemory` rules alone, only a lack of room frees the indexes' unused memory, so scripts must get that far.
+    const { heldBytes, isInForce, room } = ceiling;
+    const roomEndBytes = !isInForce && room.areIndexesWasteful ? heldBytes + room.bytes : 0;
+    this.#overdraftEndBytes = Math.max(bytes + 3 * shareBytes, roomEndBytes + shareBytes, sinceBytes);
+    const isOverdrawn = heldBytes >= this.#overdraftEndBytes;
+    this.#overdrawnBytes = isOverdrawn ? Math.min(this.#overdrawnBytes, heldBytes) : Infinity;
   }
 
   get #shareBytes(): number {

@@ -42,7 +42,7 @@ export class ScriptCeiling {
       (error) => {
         // After an error the values still differ, so the leader tries again.
         this.#isLogging = false;
-        if (error === undefined) log.info({ bytes }, 'memory of a script until its first write');
+        if (error === undefined) log.info({ bytes }, 'memory that a script may take');
       },
     );
   }

@@ -305,4 +305,20 @@ describe('indexes', () => {
     node.clock.pass(11_000);
     expect([errorOf(asker), asker.keys('i', '*')]).toEqual(['', ['d:1']]);
   });
+
+  test('such an index does not refuse scripts that begin with a deletion for good either', () => {
+    const asker = new Asker(ManualNode.leader(...LIMIT, '--maxmemory', '32mb', '--maxmemory-policy', 'volatile-lru'));
+    asker.ask(create('i'));
+    addVectors(asker, 1500);
+    asker.ask('EVAL', "for i = 2, 1500 do redis.call('DEL', 'd:' .. i) end", 0);
+    asker.node.clock.pass(2000);
+    const write = (count: number): unknown =>
+      asker.ask('EVAL', `redis.call('DEL', 'none') ${SET}`, 0, 'a', count, 7 * KiB);
+    let count = 0;
+    for (; write(count) === null; count += BATCH) asker.node.clock.pass(20);
+    expect(errorOf(asker)).toMatch(LOWERED);
+    expect(takenBytes(asker.node)).toBeLessThan(ROOM_BYTES + 3 * MiB);
+    asker.node.clock.pass(11_000);
+    expect(write(count)).toBeNull();
+  });
 });

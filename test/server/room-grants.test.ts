@@ -271,6 +271,17 @@ describe.each([
     expect(successes(ask(node, ...times(500, () => DRAIN)))).toBe(500);
   });
 
+  test.each([
+    ['scripts', (i: number) => [script(`redis.call('SWAPDB', 1, 2) ${COPY}`, i)]],
+    ['transactions', (i: number) => ['MULTI', 'SWAPDB 1 2', script(`${POP} ${COPY}`, i), 'EXEC']],
+  ])('come to an end behind a command that cannot be undone, which still runs: %s', (_how, commands) => {
+    const node = withJobs();
+    const replies = ask(node, ...Array.from({ length: 40 }, (_, i) => commands(i)).flat());
+    expect(replies.at(-1)).toMatch(/OOM .* up to its 'swapdb' stay/);
+    expect(usedBytes(node)).toBeLessThan(BYTES_MAX);
+    expect(ask(node, script("redis.call('FLUSHDB') return 1"), 'DBSIZE')).toEqual([':1', ':0']);
+  });
+
   test('come to an end if they all look like draining, and run again once data are deleted', () => {
     const node = withJobs();
     const small = `${POP} return redis.call('COPY', 'small', ARGV[1])`;

@@ -1,8 +1,9 @@
-// The memory of a script until its record's first write: the leader takes it from the smallest member.
+// The memory that a script may take: the leader takes it from the smallest member.
 import { afterEach, expect, test } from 'vitest';
 import { GiB, KiB, MiB } from '../../src/base/limits.ts';
 import { ceilingBytesOf, scriptBytesOf } from '../../src/base/memory-needs.ts';
 import { SCRIPT_CEILING } from '../../src/base/replicated-settings.ts';
+import { MACHINE_VERSION } from '../../src/engine/machine/machine.ts';
 import { itemNames } from '../../src/features/shards/machine/common-items.ts';
 import { commandFrame } from '../../src/resp/frame.ts';
 import { pair } from '../features/standby/regions.ts';
@@ -12,6 +13,7 @@ import { ManualNode } from './manual-node.ts';
 
 afterEach(() => {
   ManualNode.serverOptions = {};
+  ManualNode.othersVersion = MACHINE_VERSION;
 });
 
 function ask(node: ManualNode, ...args: Arg[]): string {
@@ -66,17 +68,41 @@ test('a follower logs nothing', () => {
   expect([ceilingOf(node), node.forwards]).toEqual([0, []]);
 });
 
-test('a script that collects replies is stopped at the ceiling, unless it has written', () => {
+const collects = (count: number): string =>
+  `local t = {} for i = 1, ${count} do t[i] = redis.call('GET', 'k') end return #t`;
+
+function withValue(): ManualNode {
   const node = leaderWith(32 * MiB, '--script-bytes-max', '24mb');
   expect(ceilingOf(node)).toBe(16);
   ask(node, 'SET', 'k', 'v'.repeat(100 * KiB));
-  const collects = (count: number): string =>
-    `local t = {} for i = 1, ${count} do t[i] = redis.call('GET', 'k') end return #t`;
-  const stopped = /^-ERR Script used up its budget of memory \(16 MiB until its first write/;
+  return node;
+}
+
+test('a script that collects replies is stopped at the ceiling, also if it has written', () => {
+  const node = withValue();
+  const stopped = /^-ERR Script used up its budget of memory \(16 MiB: the smallest member/;
   expect(ask(node, 'EVAL', collects(200), 0)).toMatch(stopped);
   expect(ask(node, 'EVAL_RO', collects(200), 0)).toMatch(stopped);
+  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(150)}`, 0)).toBe(':150\r\n');
+  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(200)}`, 0)).toMatch(/\(16 MiB: .* writes were undone/);
+});
+
+test('the price of changed values uses up what the ceiling withholds first', () => {
+  const node = withValue();
+  const changes = (count: number): string =>
+    `for i = 1, ${count} do redis.call('SETRANGE', i, 0, ARGV[1]) end return 1`;
+  const value = 'v'.repeat(100 * KiB);
+  for (let i = 1; i <= 260; i++) ask(node, 'SET', i, value);
+  expect(ask(node, 'EVAL', changes(200), 0, value)).toBe(':1\r\n');
+  expect(ask(node, 'EVAL', changes(260), 0, value)).toContain('writes were undone');
+});
+
+test('a write lifts the ceiling while scripts cannot be undone', () => {
+  ManualNode.othersVersion = MACHINE_VERSION - 1;
+  const node = withValue();
+  expect(ask(node, 'EVAL', collects(200), 0)).toContain('(16 MiB until its first write: the smallest member');
   expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(200)}`, 0)).toBe(':200\r\n');
-  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(250)}`, 0)).toContain('writes were undone');
+  expect(ask(node, 'EVAL', `redis.call('INCR', 'n') ${collects(250)}`, 0)).toContain('cut after a write');
 });
 
 test('the setting is in snapshots and the digest, and no item that shards have in common', () => {

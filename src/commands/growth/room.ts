@@ -40,6 +40,8 @@ export const DRAINING_BYTES_MAX = 256 * KiB;
 const ROUGH_SUM_BYTES_MAX = 64 * KiB;
 /** Factor by which a held sum asks for more, since its later writes are not known yet. */
 const WANTED_FACTOR = 1.5;
+/** Share of a grant that may be spent, or be too low, before the leader renews it. */
+export const RENEWED_SHARE = 1 / 4;
 /** Limit of a count, far above any room. Bounds may be so high that their sum would not be exact. */
 const SPENT_BYTES_MAX = 2 ** 50;
 
@@ -340,13 +342,22 @@ export class Room implements MachinePart, State {
   }
 
   #judgeSum({ db, hasRecordWritten, undo }: Summed, sum: Demand, claim: Claim): Verdict {
-    if (undo?.hasFinalWrites === true) {
-      // The record cannot be held any more, so only its own writes count against it.
-      const { roomBytes = Infinity, slackBytes = 0 } = this.accountOf(CEILING) ?? {};
-      return sum.neededBytes > Math.max(0, roomBytes) + slackBytes ? 'above-ceiling' : 'run';
-    }
-    if (claim === 'data') return this.judge(sum, db.number, true);
-    return this.judgeOverdraft(sum.neededBytes, hasRecordWritten && sum.neededBytes < DRAINING_BYTES_MAX, true);
+    const isFinal = undo?.hasFinalWrites === true;
+    if (claim === 'data' && !isFinal) return this.judge(sum, db.number, true);
+    const usesSlack = hasRecordWritten && sum.neededBytes < DRAINING_BYTES_MAX;
+    const verdict = this.judgeOverdraft(sum.neededBytes, usesSlack, true);
+    if (!isFinal || verdict !== 'hold') return verdict;
+    // The record cannot be held any more. A retry runs if it fits into the room that the leader saw.
+    return this.isRetry && sum.neededBytes <= this.accountOf(OVERDRAFT)!.roomBytes ? 'run' : 'above-ceiling';
+  }
+
+  /** Holds a record that is about to make its writes final, unless the room is well known. Returns false if it does. */
+  admitsFinal({ entryIndex }: Summed): boolean {
+    const i = this.accounts.findIndex(({ scope }) => scope === OVERDRAFT);
+    if (i < 0 || this.isRetry) return true;
+    if (wearOf({ ...this.accounts[i]!, spentBytes: this.#spentBefore[i]! }) <= RENEWED_SHARE) return true;
+    this.stopRecord('hold', entryIndex, 0);
+    return false;
   }
 
   // --- Stops

@@ -1,9 +1,8 @@
 // Sizes the budget of a record's scripts. The scripts share their steps, since a record must end in time. Each has
 // bytes of its own, since it keeps nothing when it ends.
 //
-//             until the record's first write                       after it
-//   steps     script-steps-max                                     AFTER_WRITE_FACTOR times as many
-//   bytes     script-bytes-max, and at most script-bytes-ceiling   script-bytes-max
+//   steps     script-steps-max; after the record's first write, AFTER_WRITE_FACTOR times as many
+//   bytes     script-bytes-max, and at most script-bytes-ceiling
 import { MiB } from '../../base/limits.ts';
 import { AFTER_WRITE_FACTOR } from '../../base/record-budgets.ts';
 import type { ReplicatedSettings } from '../../base/replicated-settings.ts';
@@ -16,31 +15,40 @@ function moreSteps({ 'script-steps-max': steps }: ReplicatedSettings): number {
   return Math.min((AFTER_WRITE_FACTOR - 1) * steps, Number.MAX_SAFE_INTEGER - steps);
 }
 
-/** Returns the bytes that the ceiling withholds until the first write. */
-function moreBytes({ 'script-bytes-max': bytes, 'script-bytes-ceiling': ceiling }: ReplicatedSettings): number {
+/** Returns the part of `script-bytes-max` that the ceiling withholds. */
+export function withheldBytes({
+  'script-bytes-max': bytes,
+  'script-bytes-ceiling': ceiling,
+}: ReplicatedSettings): number {
   return ceiling === 0 ? 0 : Math.max(0, bytes - ceiling);
 }
 
-/** Returns the most bytes that a script may have now. */
-export function bytesMaxOf({ isRaised }: Budget, settings: ReplicatedSettings): number {
-  return settings['script-bytes-max'] - (isRaised ? 0 : moreBytes(settings));
+/** Returns the bytes that the first write adds. Only a script that cannot be undone gets any. */
+function moreBytes({ old, settings }: CommandContext): number {
+  return old.failedScriptsKeepWrites ? withheldBytes(settings) : 0;
 }
 
-export function raiseForWrite(budget: Budget, settings: ReplicatedSettings): void {
-  budget.raise(moreSteps(settings), moreBytes(settings));
+/** Returns the most bytes that a script may have now. */
+export function bytesMaxOf({ isRaised }: Budget, context: CommandContext): number {
+  const { settings } = context;
+  return settings['script-bytes-max'] - withheldBytes(settings) + (isRaised ? moreBytes(context) : 0);
+}
+
+export function raiseForWrite(budget: Budget, context: CommandContext): void {
+  budget.raise(moreSteps(context.settings), moreBytes(context));
 }
 
 /** Undoes `raiseForWrite`, after a write command that has changed nothing. */
-export function lowerAgain(budget: Budget, settings: ReplicatedSettings): void {
-  budget.lower(moreSteps(settings), moreBytes(settings));
+export function lowerAgain(budget: Budget, context: CommandContext): void {
+  budget.lower(moreSteps(context.settings), moreBytes(context));
 }
 
 /** Prepares the record's budget for its next script. */
 export function renewForScript(budget: Budget, context: CommandContext): void {
-  const { old, settings } = context;
-  if (!budget.isRaised && context.hasRecordWritten && !old.budgetsStayAfterWrite) raiseForWrite(budget, settings);
+  const { old } = context;
+  if (!budget.isRaised && context.hasRecordWritten && !old.budgetsStayAfterWrite) raiseForWrite(budget, context);
   if (old.scriptsShareBytes) return;
-  const bytes = bytesMaxOf(budget, settings);
+  const bytes = bytesMaxOf(budget, context);
   // The time for collecting garbage is bounded by bytes, so fresh ones must cost steps.
   const usedBytes = Math.max(0, bytes - Math.max(0, budget.bytes));
   budget.steps -= Math.floor(usedBytes / COLLECTED_BYTES_PER_STEP);
@@ -49,8 +57,9 @@ export function renewForScript(budget: Budget, context: CommandContext): void {
 
 /** Returns the error for a script that has used up its record's budget. */
 export function budgetError(context: CommandContext, budget: Budget, { message }: BudgetError): string {
-  const { settings } = context;
-  if (budget.bytes >= 0 || budget.isRaised || moreBytes(settings) === 0) return cutError(context, `ERR ${message}`);
-  const ceilingMiB = Math.floor(settings['script-bytes-ceiling'] / MiB);
-  return `ERR ${message} (${ceilingMiB} MiB until its first write: the smallest member has no more to spare)`;
+  const bytesMax = bytesMaxOf(budget, context);
+  if (budget.bytes >= 0 || bytesMax === context.settings['script-bytes-max'])
+    return cutError(context, `ERR ${message}`);
+  const until = moreBytes(context) > 0 ? ' until its first write' : '';
+  return `ERR ${message} (${Math.floor(bytesMax / MiB)} MiB${until}: the smallest member has no more to spare)`;
 }

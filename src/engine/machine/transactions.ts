@@ -188,6 +188,7 @@ export class Transactions {
   #admitsRest(context: CommandContext, record: RecordView, start: number): boolean {
     const { room } = this.#machine;
     if (!room.isLimited) return true;
+    if (!room.admitsFinal(context)) return false;
     const demand = this.#measure(context, record, 'exec', start);
     this.#takeQueued(context, record, start);
     return demand.neededBytes === 0 || room.judgeRest(context, demand, 'data') === 'run';
@@ -210,8 +211,8 @@ export class Transactions {
   }
 
   /**
-   * Estimates the peak demand of the commands from `start` on, by the present state. Of several large writes to one key only the
-   * largest counts, since each is measured as if the others had not made the key.
+   * Estimates the peak demand of the commands from `start` on, by the present state. Of several large writes to one key
+   * only the largest counts, since each is measured as if the others had not made the key.
    */
   #measure(context: CommandContext, record: RecordView, mode: Mode, start: number): Demand {
     const { room, table } = this.#machine;

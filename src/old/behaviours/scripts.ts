@@ -51,7 +51,7 @@ export const OF_SCRIPTS = {
   },
   failedScriptsKeepWrites: {
     last: 17,
-    was: 'A script that fails keeps its writes so far, and a transaction goes on after a budget has cut one of its commands.',
+    was: 'A script that fails keeps its writes so far, so its first write lifts script-bytes-ceiling. A transaction goes on after a budget has cut one of its commands.',
   },
 
   // Budgets of scripts.

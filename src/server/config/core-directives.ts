@@ -256,13 +256,13 @@ const memoryUse = {
     docs:
       'Maximum steps for the scripts of one command or transaction: loop iterations, calls, and elements ' +
       'that commands visit. After the first write it is four times as many. A script that exceeds it fails with an ' +
-      'error, and keeps the writes that it has made.',
+      'error, and its writes are undone.',
   }),
   'script-bytes-max': memory(GiB, MiB, SAFE_MAX, {
     ...replicatedMemory,
     docs:
-      'Maximum bytes that one script may allocate in total, including memory that is freed again. Until the first ' +
-      'write of its command or transaction, a script gets no more than the smallest member can spare.',
+      'Maximum bytes that one script may allocate in total, including memory that is freed again. A script ' +
+      'gets no more than the smallest member can spare.',
   }),
   'busy-reply-threshold': int(5000, 0, SAFE_MAX, {
     group: 'memory',

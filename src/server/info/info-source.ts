@@ -70,7 +70,7 @@ export interface InfoMemory extends MemoryFigures {
   readonly lowestCeiling: { readonly bytes: number; readonly member: string };
   /** Lowest ceiling of all members without their fragmentation. */
   readonly usualCeilingBytes: number;
-  /** Memory of a script until its record's first write; 0: `script-bytes-max`. */
+  /** Memory that a script may take; 0: `script-bytes-max`. */
   readonly scriptCeilingBytes: number;
   readonly cachedScripts: number;
   readonly functions: number;
