@@ -48,7 +48,7 @@ groups:
       - alert: HoldfastRecordCut
         expr: increase(holdfast_cut_records_total[1h]) > 0
         labels: { severity: warning }
-        annotations: { summary: "A script or transaction used up its budget after a write, and is half done; the log of {{ $labels.instance }} names its entry" }
+        annotations: { summary: "A script or transaction was stopped after a write that cannot be undone, and is half done; the log of {{ $labels.instance }} names its entry" }
       - alert: HoldfastPoppedElementsLost
         expr: increase(holdfast_kept_elements_lost_total[1h]) > 0
         labels: { severity: warning }

@@ -408,6 +408,7 @@ export interface ServerHost extends ServerApi {
     readonly residentBytes: number;
     readonly processBytesMax: number;
     readonly room: {
+      readonly bytes: number;
       readonly marginBytes: number;
       readonly isExhausted: boolean;
       readonly areIndexesWasteful: boolean;
