@@ -503,7 +503,10 @@ export class Memory {
     const segments = plan.sparsestFirst().filter((segment) => !this.#tried.has(segment));
     if (this.#closeSegments(plan.chooseWithin(segments, tight, this.#runs.freePagesFor(SLAB_PAGES_MAX)))) return true;
     if (this.sparseBytes >= tight.gainBytesMin + this.#stuckSparseBytes) return this.#closeSlabs(plan.sparsestFirst());
-    if (tight.isUrgent && this.#closeSegments(segments.slice(0, 1))) return true;
+    // The sparsest segment may be one that has just begun, whose few holes would move along with its blocks.
+    const holesOf = (segment: number): number => this.#pages[segment]!.touched * PAGE_BYTES - this.#live[segment]!;
+    if (tight.isUrgent && this.#closeSegments(segments.sort((a, b) => holesOf(b) - holesOf(a)).slice(0, 1)))
+      return true;
     this.#tried.clear();
     this.#stuckSparseBytes = 0;
     return false;
