@@ -23,7 +23,7 @@ export const atomicSubcommand: CommandSpec = family({ group: 'holdfast' })('atom
   arity: 3,
   insideExec: 'now',
   flags: ['noscript'],
-  categories: ['write', 'transaction'],
+  categories: ['write'],
   since: '0.18.0',
   summary: 'Runs the queued commands, and undoes all of them at the first error',
   complexity: 'Depends on commands in the transaction',

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { besideBoth } from '../beside-redis.ts';
 import { OneNode } from '../one-node.ts';
+import { UNDONE } from '../undo/client.ts';
 
 type Arg = string | number | Uint8Array;
 
@@ -176,10 +177,11 @@ const FLOWS: Readonly<Record<string, ReadonlyArray<readonly Arg[]>>> = {
     ...Array.from({ length: 7 }, () => fetch),
     ['EVAL', FINISH, 2, 'bull:q:active', 'bull:q:completed', 'bull:q:', 1, 'stranger', 2000, '{"ok":true}'],
     ['EVAL', FINISH, 2, 'bull:q:active', 'bull:q:completed', 'bull:q:', 1, 'token', 2000, '{"ok":true}'],
-    ['EVAL', FINISH, 2, 'bull:q:active', 'bull:q:completed', 'bull:q:', 2, 'token', 2000, '{"ok":'],
     ['LRANGE', 'bull:q:active', 0, -1],
     ['XRANGE', 'bull:q:events', '-', '+'],
     ['KEYS', 'bull:q:completed'],
+    // This one fails after its writes, which only Redis keeps.
+    ['EVAL', FINISH, 2, 'bull:q:active', 'bull:q:completed', 'bull:q:', 2, 'token', 2000, '{"ok":'],
   ],
   'jobs as JSON in a retry set': [
     ['ZADD', 'retry', 10, '{"queue":"mail","id":"j1"}', 20, '{"queue":"mail","id":"j2"}'],
@@ -218,7 +220,7 @@ besideBoth('scripts of the kinds that libraries send', [], (oracle, dialect) => 
     const commands = [['FLUSHALL'], ...flow];
     const [ours, theirs] = await Promise.all([holdfast.wire(commands), oracle().wire(commands)]);
     for (const [i, command] of commands.entries())
-      expect.soft(ours[i], `${i}: ${command.join(' ').slice(0, 300)}`).toBe(theirs[i]);
+      expect.soft(ours[i]?.replace(` ${UNDONE}`, ''), `${i}: ${command.join(' ').slice(0, 300)}`).toBe(theirs[i]);
     // None of these is to fail for a reason of its own on both sides.
     expect(theirs.filter((reply) => reply.startsWith('-ERR user_script') && !reply.includes('Expected'))).toEqual([]);
   });
