@@ -22,6 +22,7 @@ import {
 } from '../../store/keyspace/value-kinds.ts';
 import type { Memory } from '../../store/memory/allocator.ts';
 import { copyWords } from '../../store/memory/bytes.ts';
+import type { CopyPrice } from '../../store/memory/copy-price.ts';
 import { Listpack, LISTPACK_EMPTY_BYTES, writeEmptyListpack } from '../../store/memory/listpack.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../store/memory/segments.ts';
 
@@ -67,7 +68,7 @@ export class ListBlocks implements ValueKind {
     return this.#memory.words[block >>> SEGMENT_SHIFT]![((block & UNIT_MASK) << 1) + BEHIND]!;
   }
 
-  blocks(words: Uint32Array, root: number): number {
+  blockCount(words: Uint32Array, root: number): number {
     return words[root + BLOCKS]!;
   }
 
@@ -199,6 +200,7 @@ export class ListBlocks implements ValueKind {
     const { low, high } = this.#own;
     this.open(block, list);
     this.#digestEntry(p);
+    if (this.#memory.journal !== undefined) this.#report(this.#memory.journal.price, block, p, sign);
     this.#linkFrom(low, high);
     const own = this.#memory.words[block >>> SEGMENT_SHIFT]!;
     const at = (block & UNIT_MASK) << 1;
@@ -206,6 +208,13 @@ export class ListBlocks implements ValueKind {
     own[at + SUM_HIGH] = own[at + SUM_HIGH]! + sign * this.#link.high;
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * this.#link.low;
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! + sign * this.#link.high;
+  }
+
+  /** Reports a changed entry of the open block. Pops copy one block after the other, so each pays only for its entry. */
+  #report(price: CopyPrice, block: Handle, p: number, sign: 1 | -1): void {
+    const blockBytes = HEAD_BYTES + this.#list.totalBytes;
+    const isEnd = this.before(block) === 0 || this.behind(block) === 0;
+    price.add(sign > 0 ? 0 : isEnd ? this.#list.entryBytesAt(p) : blockBytes, blockBytes);
   }
 
   digestFirst(words: Uint32Array, root: number, block: Handle, sign: 1 | -1): void {
@@ -244,6 +253,10 @@ export class ListBlocks implements ValueKind {
   }
 
   // Methods of ValueKind.
+
+  smallBytes(): number {
+    return 0;
+  }
 
   *digestElements(words: Uint32Array, root: number, sum: Lanes): Generator<number> {
     const list = this.#list;

@@ -537,7 +537,8 @@ export class Lists implements TypeValues {
     const { memory, records } = this.#internals;
     const [words, root] = [records.rootWords(h), records.rootAt(h)];
     const first = words[root + FIRST]!;
-    if (at === 0) output.length(form === 'stored' ? this.#form.blocks(words, root) : this.#countPortableNodes(first));
+    if (at === 0)
+      output.length(form === 'stored' ? this.#form.blockCount(words, root) : this.#countPortableNodes(first));
     const block = memory.old(at === 0 ? first : at);
     this.#form.open(block, this.#list);
     for (const node of form === 'stored' ? [packedNode(this.#list)] : portableNodes(this.#list)) {

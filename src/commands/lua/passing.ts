@@ -19,8 +19,8 @@ export type Use = 'reads' | 'shares' | 'captures' | 'iterates';
 /** Uses by a function's global name, such as `string.len`. Scripts must be unable to change those globals. */
 export type Uses = ReadonlyMap<string, Use>;
 
+/** Uses of Lua's own functions. `assert` is missing, since its error refers to its second argument. */
 export const LUA_USES: Uses = new Map([
-  ['assert', 'shares'],
   ['ipairs', 'iterates'],
   ['pairs', 'iterates'],
   ['string.byte', 'reads'],

@@ -61,6 +61,8 @@ const COOLED_BLOCKS = 16;
 /** Memory for the check of a snapshot: for the largest block, and for each pending entry, consumer or receipt. */
 const CHECK_BLOCK_BYTES = 32 * MiB;
 const CHECK_ATTACHED_BYTES = 160;
+/** Memory of a journal's copy of a pending entry, a consumer or a receipt, with its shares in the trees. */
+const COPIED_ATTACHED_BYTES = 256;
 
 export class StreamForm implements ValueKind {
   readonly rootBytes = STREAM_WORDS * 4;
@@ -281,6 +283,9 @@ export class StreamForm implements ValueKind {
     const { low, high } = this.#lanes;
     const own = this.memory.words[block >>> SEGMENT_SHIFT]!;
     const sum = ((block & UNIT_MASK) << 1) + BLOCK_SUM;
+    // A listpack begins with its length.
+    const blockBytes = BLOCK_HEAD_BYTES + own[((block & UNIT_MASK) << 1) + BLOCK_LISTPACK]!;
+    this.memory.journal?.price.add(sign < 0 ? blockBytes : 0, blockBytes);
     own[sum] = own[sum]! + sign * low;
     own[sum + 1] = own[sum + 1]! + sign * high;
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * low;
@@ -337,6 +342,14 @@ export class StreamForm implements ValueKind {
   }
 
   // Methods of ValueKind.
+
+  smallBytes(words: Uint32Array, root: number): number {
+    return COPIED_ATTACHED_BYTES * (words[root + ROOT_COUNT]! - words[root + LENGTH]!);
+  }
+
+  blockCount(words: Uint32Array, root: number): number {
+    return this.blocks.size(words, root + BLOCKS);
+  }
 
   copy(sourceWords: Uint32Array, source: number, words: Uint32Array, root: number): void {
     this.copyFrom(this, sourceWords, source, words, root);

@@ -16,6 +16,7 @@ import {
 import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyWords } from '../../store/memory/bytes.ts';
+import { TREE_PRICE_BYTES } from '../../store/memory/copy-price.ts';
 import { compareIds, copyId, ID_WORDS } from './ids.ts';
 import {
   CONSUMER_ACTIVE,
@@ -477,6 +478,7 @@ export class GroupForm extends RecordForm {
     const { low, high } = this.#lanes;
     const own = this.words(group);
     const sum = this.at(group) + GROUP_SUM;
+    this.memory.journal?.price.add(TREE_PRICE_BYTES);
     own[sum] = own[sum]! + sign * low;
     own[sum + 1] = own[sum + 1]! + sign * high;
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * low;

@@ -16,6 +16,7 @@ import {
 import type { Memory } from '../../store/memory/allocator.ts';
 import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import { copyWords } from '../../store/memory/bytes.ts';
+import { TREE_PRICE_BYTES } from '../../store/memory/copy-price.ts';
 import { copyId, ID_WORDS } from './ids.ts';
 import {
   IDMP_SECONDS,
@@ -205,6 +206,7 @@ export class ProducerForm extends RecordForm {
 
   #digest(words: Uint32Array, root: number, producer: Handle, receipt: Handle, sign: 1 | -1): void {
     this.#hash(producer, receipt);
+    this.memory.journal?.price.add(TREE_PRICE_BYTES);
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * this.#lanes.low;
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! + sign * this.#lanes.high;
   }

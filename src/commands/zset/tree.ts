@@ -26,6 +26,7 @@ import { BTreeCursor } from '../../store/memory/btree-cursor.ts';
 import type { MemberOrder } from '../../store/memory/btree-nodes.ts';
 import { BTree, TREE_WORDS } from '../../store/memory/btree.ts';
 import { copyIn } from '../../store/memory/bytes.ts';
+import { TREE_PRICE_BYTES } from '../../store/memory/copy-price.ts';
 import type { KeyedHash } from '../../store/memory/hash.ts';
 import {
   KEY_LENGTH_LONG,
@@ -166,12 +167,14 @@ export class ZsetTree implements ValueKind {
   readonly rootBytes = ROOT_WORDS * 4;
   readonly members: ZsetMembers;
   readonly tree: BTree;
+  readonly #memory: Memory;
   readonly #table: LinearHashTable;
   readonly #hasher: KeyedHash;
   readonly #cursor = new BTreeCursor();
   readonly #free = (handle: Handle): void => this.members.free(handle);
 
   constructor(memory: Memory, hasher: KeyedHash) {
+    this.#memory = memory;
     this.members = new ZsetMembers(memory);
     this.tree = new BTree(memory, this.members);
     this.#table = new LinearHashTable(memory, DESCRIPTOR);
@@ -327,6 +330,7 @@ export class ZsetTree implements ValueKind {
       const start = members.start(handle);
       const end = members.end(handle);
       const copy = members.create(members.score(handle), members.hash(handle), bytes, start, end);
+      this.#memory.journal?.price.add(COPIED_MEMBER_BYTES + end - start, end - start);
       this.#table.insert(words, root + TABLE, copy);
       this.tree.insert(members.score(handle), copy, bytes, start, end);
     }
@@ -380,6 +384,7 @@ export class ZsetTree implements ValueKind {
   }
 
   #count(words: Uint32Array, root: number, handle: Handle, sign: 1 | -1): void {
+    this.#memory.journal?.price.add(TREE_PRICE_BYTES);
     const lanes = this.members.digest(handle);
     words[root + ROOT_DIGEST_LOW] = words[root + ROOT_DIGEST_LOW]! + sign * lanes.low;
     words[root + ROOT_DIGEST_HIGH] = words[root + ROOT_DIGEST_HIGH]! + sign * lanes.high;
@@ -388,6 +393,8 @@ export class ZsetTree implements ValueKind {
 
 /** Stride between ranks that reaches every leaf: only the outermost have fewer members. */
 const LEAF_STRIDE = 14;
+/** Memory of a copied member without its text, while a journal holds the original. */
+const COPIED_MEMBER_BYTES = 128;
 
 function memberLength(words: Uint32Array, word: number): number {
   const descriptor = words[word + DESCRIPTOR]!;

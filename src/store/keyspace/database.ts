@@ -389,6 +389,8 @@ export class Database extends KeyTable {
   /** Makes the string a raw one of `nextLength` ≥ `length` bytes. Its bytes are kept; those behind are undefined. */
   #grow(h: Handle, length: number, nextLength: number): Handle {
     const { memory, records, spareRoom } = this.internals;
+    // A node whose string has no spare room moves it, and the journal holds the old block.
+    if (nextLength > length) this.charge(h, Infinity);
     const isInt = records.encoding(h) === Encoding.int;
     if (!isInt && nextLength <= records.capacity(h)) {
       if (nextLength > BIG_BYTES) memory.growBig(records.external(h), nextLength);

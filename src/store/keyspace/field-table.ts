@@ -9,6 +9,7 @@ import { assert, assertLocal } from '../../base/assert.ts';
 import { KiB } from '../../base/limits.ts';
 import { BLOCK_BYTES_MAX, type Memory } from '../memory/allocator.ts';
 import { copyInto, copyIn, copyWords } from '../memory/bytes.ts';
+import { PIECE_PRICE_BYTES, TABLE_PRICE_BYTES } from '../memory/copy-price.ts';
 import { type Dictionary, DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import type { KeyedHash } from '../memory/hash.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../memory/segments.ts';
@@ -46,6 +47,8 @@ const DEADLINES = TABLE + DICTIONARY_WORDS;
 /** Word that has a Dictionary's number of pages, and a number that no table reaches. */
 const COLD_TAG = TABLE + 1;
 const COLD = 0x3fff_ffff;
+/** Price of a change in the heap of deadlines. The changes of one journal share its upper levels. */
+const HEAP_PRICE_BYTES = 4 * PIECE_PRICE_BYTES;
 /** Longest field and value together: they must fit in one block. Commands refuse longer ones. */
 export const FIELD_AND_VALUE_BYTES_MAX = BLOCK_BYTES_MAX - 1 * KiB;
 
@@ -156,6 +159,8 @@ export class FieldTable implements ValueKind {
     const hash = this.#hasher.hash(field, fStart, fEnd);
     const old = this.#table.find(words, root + TABLE, hash, field, fStart, fEnd);
     const bytes = recordBytes(fEnd - fStart, vEnd - vStart, false);
+    // A record that is overwritten is as large as the new one, which counts as growth.
+    memory.journal?.price.add(TABLE_PRICE_BYTES);
     if (old === 0) {
       const record = memory.allocate(bytes);
       this.#write(record, hash, field, fStart, fEnd, value, vStart, vEnd);
@@ -195,9 +200,11 @@ export class FieldTable implements ValueKind {
     this.#digest(words, root, record, -1);
     this.#forgetDeadline(words, root, record);
     let next = record;
+    memory.journal?.price.add(HEAP_PRICE_BYTES);
     if (isDated(own, word) !== deadlineMs > 0) {
       const [start, length, valueBytes] = [fieldAt(own, word), fieldLength(own, word), valueLength(own, word)];
       next = memory.allocate(recordBytes(length, valueBytes, deadlineMs > 0));
+      memory.journal?.price.add(length + valueBytes, length + valueBytes);
       const bytes = memory.bytes[record >>> SEGMENT_SHIFT]!;
       this.#write(
         next,
@@ -245,11 +252,13 @@ export class FieldTable implements ValueKind {
   }
 
   #forgetDeadline(words: Uint32Array, root: number, record: Handle): void {
-    if (isDated(this.#memory.words[record >>> SEGMENT_SHIFT]!, (record & UNIT_MASK) << 1))
-      this.#deadlines.remove(words, root + DEADLINES, record);
+    if (!isDated(this.#memory.words[record >>> SEGMENT_SHIFT]!, (record & UNIT_MASK) << 1)) return;
+    this.#memory.journal?.price.add(HEAP_PRICE_BYTES);
+    this.#deadlines.remove(words, root + DEADLINES, record);
   }
 
   remove(words: Uint32Array, root: number, record: Handle): void {
+    this.#memory.journal?.price.add(TABLE_PRICE_BYTES);
     this.#digest(words, root, record, -1);
     this.#forgetDeadline(words, root, record);
     this.#table.remove(words, root + TABLE, record);

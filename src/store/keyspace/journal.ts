@@ -13,23 +13,20 @@
 // - A value that an open level has written is not pinned, unless an undo releases that pin unread.
 // - The journal's size differs from node to node, and decides nothing. Only `priceBytes` may.
 import { assert } from '../../base/assert.ts';
-import { KiB } from '../../base/limits.ts';
 import type { Memory } from '../memory/allocator.ts';
 import { BlockJournal } from '../memory/block-journal.ts';
 import { copyWords } from '../memory/bytes.ts';
+import { CopyPrice } from '../memory/copy-price.ts';
 import { DICTIONARY_WORDS } from '../memory/dictionary.ts';
 import { HANDLE_ARRAY_WORDS } from '../memory/handle-array.ts';
-import { NO_ROW, RowIndex } from '../memory/row-index.ts';
 import type { Pins } from './pins.ts';
 import { TableTotals, type TotalsContext } from './table-totals.ts';
 import type { Handle } from './types.ts';
 import type { Versions } from './versions.ts';
 
-/** Prices: of a key's record without its name, of one change of a rooted value, and the most for each of its elements. */
-const RECORD_PRICE_BYTES = 128;
-const ROOTED_CHANGE_PRICE_BYTES = 2 * KiB;
-const ELEMENT_PRICE_BYTES = 256;
-const KEY_PRICE_BYTES_MAX = 0xffff_ffff;
+/** Prices: of a key's record without its name, and of an element's share in the pages, nodes and orders of its value. */
+const RECORD_PRICE_BYTES = 256;
+const ELEMENT_SHARE_BYTES = 128;
 
 /** Part of the keyspace's context that is used here. */
 interface JournalContext extends TotalsContext {
@@ -68,16 +65,15 @@ class Level implements ExpiryCounts {
   tableCount = 0;
   /** Records of removed keys and of cut blocks, which the commit frees. */
   readonly removed: Handle[] = [];
-  hasFinalWrites = false;
   /** Numbers at the level's beginning. */
   notedVersions = 0;
   expiredKeys = 0;
   expiredFields = 0;
   readonly #internals: JournalContext;
 
-  constructor(internals: JournalContext) {
+  constructor(internals: JournalContext, price: CopyPrice) {
     this.#internals = internals;
-    this.blocks = new BlockJournal(internals.memory);
+    this.blocks = new BlockJournal(internals.memory, price);
   }
 
   /** Saves `state` as that of the table, unless the level has an earlier one. */
@@ -105,18 +101,11 @@ export class Journal {
   depth = 0;
   /** Rises whenever a level begins or ends, and at `makeFinal`. A listener needs only one action for each value. */
   epoch = 0;
-  /**
-   * Price of the copies since the outermost level began, which follows from logical sizes alone. A change costs the
-   * bytes that it overwrites, or a fixed amount in a rooted value, and all changes of a key at most about its size.
-   * Creating and removing keys cost nothing.
-   */
-  priceBytes = 0;
   readonly #internals: JournalContext;
   readonly #counts: ExpiryCounts;
   /** Open levels, the outermost first, and then those that wait to be used again. */
   readonly #levels: Level[] = [];
-  /** Bytes that further changes of a key can still cost, by its hash and its database. */
-  readonly #unpriced = new RowIndex();
+  readonly #price = new CopyPrice();
 
   constructor(internals: JournalContext, counts: ExpiryCounts) {
     this.#internals = internals;
@@ -127,14 +116,9 @@ export class Journal {
     return this.depth > 0;
   }
 
-  /** True if `undo` would take back a write. The deletion of an expired key is one. */
-  get hasWritten(): boolean {
-    return this.#innermost.tableCount > 0;
-  }
-
-  /** True if `makeFinal` was called since the innermost level began. */
-  get hasFinalWrites(): boolean {
-    return this.#innermost.hasFinalWrites;
+  /** Price of the copies since the outermost level began (store/memory/copy-price.ts). New and removed keys are free. */
+  get priceBytes(): number {
+    return this.#price.bytes;
   }
 
   get #innermost(): Level {
@@ -144,12 +128,8 @@ export class Journal {
 
   /** Opens a level, between two commands. `commit` or `undo` must follow. */
   begin(): void {
-    const level = (this.#levels[this.depth] ??= new Level(this.#internals));
-    if (this.depth++ === 0) {
-      this.priceBytes = 0;
-      this.#unpriced.clear();
-    }
-    level.hasFinalWrites = false;
+    const level = (this.#levels[this.depth] ??= new Level(this.#internals, this.#price));
+    if (this.depth++ === 0) this.#price.clear();
     this.#start(level);
     this.#resume();
   }
@@ -179,10 +159,7 @@ export class Journal {
     if (this.depth === 0) return;
     const open = this.#levels.slice(0, this.depth);
     while (this.depth > 0) this.commit();
-    for (const level of open) {
-      level.hasFinalWrites = true;
-      this.#start(level);
-    }
+    for (const level of open) this.#start(level);
     this.depth = open.length;
     this.#resume();
   }
@@ -215,6 +192,7 @@ export class Journal {
     const level = this.#innermost;
     const { memory } = this.#internals;
     this.depth--;
+    this.#price.end();
     memory.journal = memory.keeper = undefined;
     return level;
   }
@@ -249,25 +227,27 @@ export class Journal {
     this.#innermost.save(table, table);
   }
 
-  /** Charges a change of a key that overwrites up to `bytes` of a string or a packed value. */
+  /** Charges a change of a key that copies or moves up to `bytes` of a string or a packed value. */
   charge(db: number, h: Handle, bytes: number): void {
     const { records } = this.#internals;
-    const unpriced = this.#unpriced;
+    this.beginCharge(db, h);
+    if (records.kind(h) === undefined) this.#price.add(Math.min(bytes, records.length(h)));
+    this.#price.end();
+  }
+
+  /** Charges a key for the elements that its type reports, until `CopyPrice.end`. */
+  beginCharge(db: number, h: Handle): void {
+    const { records } = this.#internals;
+    const price = this.#price;
+    if (!price.begin(records.hash(h) >>> 0, db)) return;
+    const recordBytes = RECORD_PRICE_BYTES + records.keyLength(h);
     const kind = records.kind(h);
-    const hash = records.hash(h) >>> 0;
-    let row = unpriced.find(hash, db);
-    if (row === NO_ROW) {
-      const valueBytes =
-        kind === undefined
-          ? records.length(h)
-          : (kind.logicalBytes?.(records.rootWords(h), records.rootAt(h)) ??
-            records.rootCount(h) * ELEMENT_PRICE_BYTES);
-      row = unpriced.add(hash, db, Math.min(valueBytes, KEY_PRICE_BYTES_MAX));
-      this.priceBytes += RECORD_PRICE_BYTES + records.keyLength(h);
-    }
-    const price = Math.min(unpriced.value(row), kind === undefined ? bytes : ROOTED_CHANGE_PRICE_BYTES);
-    unpriced.setValue(row, unpriced.value(row) - price);
-    this.priceBytes += price;
+    if (kind === undefined) return price.open(recordBytes, records.length(h), 0);
+    const words = records.rootWords(h);
+    const root = records.rootAt(h);
+    const count = records.rootCount(h);
+    const smallBytes = kind.smallBytes?.(words, root) ?? count * ELEMENT_SHARE_BYTES;
+    price.open(recordBytes, smallBytes, kind.blockCount?.(words, root) ?? count);
   }
 
   /** Frees a record that is in no table, and its value, as far as an undo allows. */

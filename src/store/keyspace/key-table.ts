@@ -264,9 +264,10 @@ export class KeyTable {
 
   /** Begins a change of the value: takes the key out of the digest. See value-kinds.ts. */
   beginChange(h: Handle): void {
-    const { memory, records, usedBefore } = this.internals;
-    this.charge(h, Infinity);
+    const { journal, memory, records, usedBefore } = this.internals;
     this.subtract(h);
+    if (records.kind(h) === undefined) this.charge(h, Infinity);
+    else if (memory.journal !== undefined) journal.beginCharge(this.#number, h);
     if ((memory.keeper ?? memory.journal) !== undefined && records.isExternal(h)) memory.keep(records.external(h));
     usedBefore[0] = memory.usedBytes;
   }
@@ -311,6 +312,7 @@ export class KeyTable {
 
   #account(h: Handle): void {
     const { memory, records, usedBefore } = this.internals;
+    memory.journal?.price.end();
     if (records.kind(h) !== undefined) records.addRootBytes(h, memory.usedBytes - usedBefore[0]!);
     this.add(h);
   }
@@ -641,12 +643,16 @@ export class KeyTable {
     else versions.stampAbsent(records.hash(h), this.#number);
     this.add(h);
     this.stamp(h);
+    this.internals.memory.journal?.price.close(records.hash(h) >>> 0, this.#number);
     this.internals.freeSomeDiscarded();
   }
 
   #bringInRenamed(h: Handle): void {
     const { records } = this.internals;
-    if (records.isCold(h) && records.isExternal(h)) records.noteSum(h, records.stub(h));
+    if (records.isCold(h) && records.isExternal(h)) {
+      records.cold!.keepSum(records.stub(h));
+      records.noteSum(h, records.stub(h));
+    }
     this.#bringIn(h);
   }
 

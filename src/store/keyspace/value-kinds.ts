@@ -36,7 +36,8 @@
 //
 // Undo (journal.ts) needs nothing more than that, for every write: `memory.keepForUndo` or `memory.wordsToChange` serve
 // for bytes that no reader of a pin uses. The record, with its root, and a packed value are kept by `beginChange`. A
-// type remembers no handle from one command to the next.
+// type remembers no handle from one command to the next. It reports each element that it changes to the journal's price
+// (store/memory/copy-price.ts).
 //
 // Tier (src/store/tier): a cold value is read through a copy, by `records.locate` or by FieldTable, and `beginChange`
 // makes it hot. The copy becomes the value, so what was opened before stays valid.
@@ -108,8 +109,12 @@ export interface ValueKind {
    * client has used the key lately. Returns the next cursor, which grows by the number of blocks.
    */
   coolParts?(words: Uint32Array, root: number, cursor: number, isIdle: boolean): number;
-  /** Returns a size that is the same on all nodes, for the journal's price. Only if the count says little about it. */
-  logicalBytes?(words: Uint32Array, root: number): number;
+  /**
+   * Return the arguments of `CopyPrice.open`, which must be the same on all nodes. Without them, each element counts as a
+   * block, with a share in a table or a tree.
+   */
+  smallBytes?(words: Uint32Array, root: number): number;
+  blockCount?(words: Uint32Array, root: number): number;
   /** Returns the memory that the check of a snapshot needs for the value, if that is less than the value's. */
   checkBytes?(words: Uint32Array, root: number): number;
 }

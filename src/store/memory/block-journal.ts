@@ -9,29 +9,41 @@
 // - Copies may overlap. They go back newest first, so the oldest bytes win.
 // - A pin gets a freed block only at the commit, since an undo would have to take it away again.
 // Hot: indexes typed arrays directly.
+import { assertLocal } from '../../base/assert.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import { copyWords } from './bytes.ts';
+import type { CopyPrice } from './copy-price.ts';
 import { type BlockId, type BlockKeeper, isBigId } from './pin-hooks.ts';
 import { NO_ROW, RowIndex } from './row-index.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from './segments.ts';
 
-/** Parts of a block that have a row: all of it, the used length of a buffer of its own, and from there on its pieces. */
+/** Parts of a block that have a row: all of it, the used length of a buffer of its own, its head, and its pieces. */
 const WHOLE = 0;
 const USED_LENGTH = 1;
-const FIRST_PIECE = 2;
-/** Values of a row: the block is born, or was born and freed again. Any other value is the place of a copy. */
+const HEAD = 2;
+const FIRST_PIECE = 3;
+/** Values of a row: the block is born, or the row says nothing. Any other value is the place of a copy. */
 const BORN = 0;
-const GONE = 1;
+const VOID = 1;
 const FIRST_PLACE = 2;
 
+/** Words at a record's beginning that include its positions. These change whenever another record is removed. */
+const HEAD_WORDS = 10;
 const PIECE_SHIFT = 8;
 const PIECE_WORDS = 1 << (PIECE_SHIFT - 2);
-const COPIES_WORDS_MIN = (16 * KiB) / 4;
-/** Most room for copies that is kept for the next use. */
-const RETAINED_WORDS_MAX = MiB / 4;
+/** Copies lie in chunks, since one growing array would need twice their memory. A longer copy has a chunk of its own. */
+const CHUNK_SHIFT = 16;
+const CHUNK_WORDS = 1 << CHUNK_SHIFT;
+const CHUNKS_MAX = 2 ** (32 - CHUNK_SHIFT);
+const HELD_MIN = (16 * KiB) / 4;
+/** Most room for held blocks that is kept for the next use. */
+const RETAINED_HELD_MAX = MiB / 4;
 
 const firstWordOf = (id: BlockId): number => (isBigId(id) ? 0 : (id & UNIT_MASK) << 1);
-const offsetOf = (part: number): number => (part === WHOLE ? 0 : (part - FIRST_PIECE) * PIECE_WORDS);
+const offsetOf = (part: number): number => Math.max(0, part - FIRST_PIECE) * PIECE_WORDS;
+
+/** Action at a journal's end. Its argument saves a closure, of which a script on cold keys would make millions. */
+type Action = (argument: number) => void;
 
 /** Part of Memory (allocator.ts) that is used here. */
 interface JournaledMemory {
@@ -52,31 +64,35 @@ export class BlockJournal {
   isKeeping = false;
   /** Bytes of the born blocks that are in use. */
   bornBytes = 0;
+  /** Price of all open levels, to which a type reports each element that it changes. */
+  readonly price: CopyPrice;
   readonly #memory: JournaledMemory;
   readonly #rows = new RowIndex();
-  /** Copies, each its number of words and then these. */
-  #copies = new Uint32Array(COPIES_WORDS_MIN);
-  #copiesEnd = FIRST_PLACE;
+  /** Copies, each its number of words and then these. A place has the chunk's number above CHUNK_SHIFT. */
+  readonly #chunks = [new Uint32Array(CHUNK_WORDS)];
+  #chunkEnd = FIRST_PLACE;
   /** Blocks that were freed, and are held. */
-  #held = new Uint32Array(COPIES_WORDS_MIN);
+  #held = new Uint32Array(HELD_MIN);
   #heldCount = 0;
   /** Pins that need a held block. */
   readonly #keeperOf = new Map<BlockId, BlockKeeper>();
-  readonly #undoActions: (() => void)[] = [];
-  readonly #commitActions: (() => void)[] = [];
+  /** Actions, each followed by its argument. */
+  readonly #undoActions: (Action | number)[] = [];
+  readonly #commitActions: (Action | number)[] = [];
 
-  constructor(memory: JournaledMemory) {
+  constructor(memory: JournaledMemory, price: CopyPrice) {
     this.#memory = memory;
+    this.price = price;
   }
 
   /** Registers what an undo must do besides restoring blocks. Actions run afterwards, the newest first. */
-  onUndo(action: () => void): void {
-    this.#undoActions.push(action);
+  onUndo(action: Action, argument = 0): void {
+    this.#undoActions.push(action, argument);
   }
 
   /** Puts off an action until the changes are final. */
-  onCommit(action: () => void): void {
-    this.#commitActions.push(action);
+  onCommit(action: Action, argument = 0): void {
+    this.#commitActions.push(action, argument);
   }
 
   isBorn(id: BlockId): boolean {
@@ -85,59 +101,59 @@ export class BlockJournal {
 
   /** True if the block is born, or has been kept whole. */
   covers(id: BlockId): boolean {
-    return this.#stateOf(id) !== GONE;
+    return this.#stateOf(id) !== VOID;
   }
 
   #stateOf(id: BlockId): number {
     const row = this.#rows.find(id, WHOLE);
-    return row === NO_ROW ? GONE : this.#rows.value(row);
-  }
-
-  #setState(id: BlockId, state: number): void {
-    const row = this.#rows.find(id, WHOLE);
-    if (row === NO_ROW) this.#rows.add(id, WHOLE, state);
-    else this.#rows.setValue(row, state);
+    return row === NO_ROW ? VOID : this.#rows.value(row);
   }
 
   // Reports of the allocator.
 
   born(id: BlockId): void {
-    this.#setState(id, BORN);
+    this.#rows.setValue(this.#rows.ensure(id, WHOLE, BORN), BORN);
     this.bornBytes += this.#memory.bytesOf(id);
   }
 
   keepWhole(id: BlockId): void {
-    if (!this.isKeeping || this.covers(id)) return;
-    this.#setState(id, this.#copy(this.#wordsOf(id), firstWordOf(id), this.#lengthOf(id)));
+    if (this.isKeeping) this.#keepPart(id, WHOLE, Infinity);
   }
 
   /** Copies at least bytes [from, to) of the block, unless it has them. */
   keep(id: BlockId, from: number, to: number): void {
     if (!this.isKeeping || this.covers(id)) return;
-    for (let piece = from >>> PIECE_SHIFT; piece * PIECE_WORDS * 4 < to; piece++) {
-      if (this.#rows.find(id, FIRST_PIECE + piece) !== NO_ROW) continue;
-      const count = Math.min(PIECE_WORDS, this.#lengthOf(id) - piece * PIECE_WORDS);
-      if (count <= 0) return;
-      const place = this.#copy(this.#wordsOf(id), firstWordOf(id) + piece * PIECE_WORDS, count);
-      this.#rows.add(id, FIRST_PIECE + piece, place);
-    }
+    if (to <= 4 * HEAD_WORDS) return this.#keepPart(id, HEAD, HEAD_WORDS);
+    for (let piece = from >>> PIECE_SHIFT; piece * PIECE_WORDS * 4 < to; piece++)
+      this.#keepPart(id, FIRST_PIECE + piece, PIECE_WORDS);
+  }
+
+  #keepPart(id: BlockId, part: number, wordsMax: number): void {
+    const row = this.#rows.ensure(id, part, VOID);
+    if (this.#rows.value(row) !== VOID) return;
+    const count = Math.min(wordsMax, this.#lengthOf(id) - offsetOf(part));
+    if (count > 0) this.#rows.setValue(row, this.#copy(this.#wordsOf(id), firstWordOf(id) + offsetOf(part), count));
   }
 
   /** Reports a buffer of its own, of which `usedBytes` count so far, and more will. */
   grows(number: BlockId, usedBytes: number): void {
-    if (this.isBorn(number) || this.#rows.find(number, USED_LENGTH) !== NO_ROW) return;
-    this.#rows.add(number, USED_LENGTH, usedBytes);
+    if (!this.isBorn(number)) this.#rows.ensure(number, USED_LENGTH, usedBytes);
   }
 
   /** Reports a block that is about to be freed, and the pin that needs it. Returns true if it must stay as it is. */
   holds(id: BlockId, keeper: BlockKeeper | undefined): boolean {
+    const row = this.#rows.find(id, WHOLE);
     if (keeper !== undefined) this.#keeperOf.set(id, keeper);
-    else if (this.isBorn(id)) {
-      this.#setState(id, GONE);
+    else if (row !== NO_ROW && this.#rows.value(row) === BORN) {
+      this.#rows.setValue(row, VOID);
       this.bornBytes -= this.#memory.bytesOf(id);
       return false;
     }
-    if (this.#heldCount === this.#held.length) this.#held = enlarged(this.#held, this.#heldCount + 1);
+    if (this.#heldCount === this.#held.length) {
+      const held = this.#held;
+      this.#held = new Uint32Array(2 * held.length);
+      this.#held.set(held);
+    }
     this.#held[this.#heldCount++] = id;
     return true;
   }
@@ -153,17 +169,18 @@ export class BlockJournal {
 
   /** Returns the place of the copy. */
   #copy(source: Uint32Array, from: number, count: number): number {
-    const place = this.#copiesEnd;
-    this.#copiesEnd += 1 + count;
-    if (this.#copiesEnd > this.#copies.length) this.#replaceCopies(enlarged(this.#copies, this.#copiesEnd));
-    this.#copies[place] = count;
-    copyWords(source, from, this.#copies, place + 1, count);
-    return place;
-  }
-
-  #replaceCopies(copies: Uint32Array<ArrayBuffer>): void {
-    this.#memory.discard(new Uint8Array(this.#copies.buffer));
-    this.#copies = copies;
+    const chunks = this.#chunks;
+    if (this.#chunkEnd + 1 + count > CHUNK_WORDS) {
+      assertLocal(chunks.length < CHUNKS_MAX, 'the copies of a journal have places of 32 bits');
+      chunks.push(new Uint32Array(Math.max(CHUNK_WORDS, 1 + count)));
+      this.#chunkEnd = 0;
+    }
+    const chunk = chunks[chunks.length - 1]!;
+    const at = this.#chunkEnd;
+    chunk[at] = count;
+    copyWords(source, from, chunk, at + 1, count);
+    this.#chunkEnd += 1 + count;
+    return (chunks.length - 1) * CHUNK_WORDS + at;
   }
 
   // Ends. Each needs a Memory without a journal or a keeper, and leaves this journal empty.
@@ -171,16 +188,17 @@ export class BlockJournal {
   undo(): void {
     const memory = this.#memory;
     const rows = this.#rows;
-    const copies = this.#copies;
     for (let i = 0; i < this.#heldCount; i++) memory.unhold(this.#held[i]!);
     for (let row = rows.count - 1; row >= 0; row--) {
       const [id, part, value] = [rows.id(row), rows.part(row), rows.value(row)];
       if (part === USED_LENGTH) memory.setBigUsedBytes(id, value);
       else if (value === BORN) memory.freeAny(id);
-      else if (value !== GONE)
-        copyWords(copies, value + 1, this.#wordsOf(id), firstWordOf(id) + offsetOf(part), copies[value]!);
+      else if (value !== VOID) {
+        const [chunk, at] = [this.#chunks[value >>> CHUNK_SHIFT]!, value % CHUNK_WORDS];
+        copyWords(chunk, at + 1, this.#wordsOf(id), firstWordOf(id) + offsetOf(part), chunk[at]!);
+      }
     }
-    for (let i = this.#undoActions.length - 1; i >= 0; i--) this.#undoActions[i]!();
+    for (let i = this.#undoActions.length - 2; i >= 0; i -= 2) runAction(this.#undoActions, i);
     this.#clear();
   }
 
@@ -191,7 +209,7 @@ export class BlockJournal {
       memory.freeHeld(this.#held[i]!);
     }
     memory.keeper = undefined;
-    for (let i = 0; i < this.#commitActions.length; i++) this.#commitActions[i]!();
+    for (let i = 0; i < this.#commitActions.length; i += 2) runAction(this.#commitActions, i);
     this.#clear();
   }
 
@@ -203,19 +221,19 @@ export class BlockJournal {
       const [id, part, value] = [rows.id(row), rows.part(row), rows.value(row)];
       if (part === USED_LENGTH) outer.grows(id, value);
       else if (value === BORN) outer.born(id);
-      else if (value !== GONE && !outer.covers(id)) outer.#takeCopy(id, part, this.#copies, value);
+      else if (value !== VOID && !outer.covers(id))
+        outer.#takeCopy(id, part, this.#chunks[value >>> CHUNK_SHIFT]!, value % CHUNK_WORDS);
     }
     for (let i = 0; i < this.#heldCount; i++)
       if (!outer.holds(this.#held[i]!, this.#keeperOfHeld(i))) this.#memory.freeHeld(this.#held[i]!);
-    for (const action of this.#undoActions) outer.onUndo(action);
-    for (const action of this.#commitActions) outer.onCommit(action);
+    for (const action of this.#undoActions) outer.#undoActions.push(action);
+    for (const action of this.#commitActions) outer.#commitActions.push(action);
     this.#clear();
   }
 
-  #takeCopy(id: BlockId, part: number, copies: Uint32Array, place: number): void {
-    if (part === WHOLE) this.#setState(id, this.#copy(copies, place + 1, copies[place]!));
-    else if (this.#rows.find(id, part) === NO_ROW)
-      this.#rows.add(id, part, this.#copy(copies, place + 1, copies[place]!));
+  #takeCopy(id: BlockId, part: number, chunk: Uint32Array, at: number): void {
+    const row = this.#rows.ensure(id, part, VOID);
+    if (this.#rows.value(row) === VOID) this.#rows.setValue(row, this.#copy(chunk, at + 1, chunk[at]!));
   }
 
   #keeperOfHeld(i: number): BlockKeeper | undefined {
@@ -226,18 +244,15 @@ export class BlockJournal {
     this.isKeeping = false;
     this.bornBytes = this.#heldCount = 0;
     this.#rows.clear();
-    this.#copiesEnd = FIRST_PLACE;
-    if (this.#copies.length > RETAINED_WORDS_MAX) this.#replaceCopies(new Uint32Array(COPIES_WORDS_MIN));
-    if (this.#held.length > RETAINED_WORDS_MAX) this.#held = new Uint32Array(COPIES_WORDS_MIN);
+    this.#chunkEnd = FIRST_PLACE;
+    while (this.#chunks.length > 1) this.#memory.discard(new Uint8Array(this.#chunks.pop()!.buffer));
+    if (this.#held.length > RETAINED_HELD_MAX) this.#held = new Uint32Array(HELD_MIN);
     if (this.#keeperOf.size > 0) this.#keeperOf.clear();
     if (this.#undoActions.length > 0) this.#undoActions.length = 0;
     if (this.#commitActions.length > 0) this.#commitActions.length = 0;
   }
 }
 
-/** Returns the words in an array of at least `length`. */
-function enlarged(words: Uint32Array, length: number): Uint32Array<ArrayBuffer> {
-  const more = new Uint32Array(Math.max(length, 2 * words.length));
-  more.set(words);
-  return more;
+function runAction(actions: readonly (Action | number)[], i: number): void {
+  (actions[i] as Action)(actions[i + 1] as number);
 }

@@ -23,14 +23,16 @@ export class RowIndex {
     return this.#slots[this.#slotOf(id, part)]! - 1;
   }
 
-  /** Adds a row, which must be new, and returns its number. */
-  add(id: number, part: number, value: number): number {
+  /** Returns the number of the row, which is added with `value` if it is new. */
+  ensure(id: number, part: number, value: number): number {
     if (this.count * ROW_WORDS === this.#rows.length) this.#grow();
+    const slot = this.#slotOf(id, part);
+    if (this.#slots[slot] !== 0) return this.#slots[slot]! - 1;
     const row = this.count++;
     this.#rows[row * ROW_WORDS] = id;
     this.#rows[row * ROW_WORDS + PART] = part;
     this.#rows[row * ROW_WORDS + VALUE] = value;
-    this.#place(row);
+    this.#place(row, slot);
     return row;
   }
 
@@ -71,8 +73,7 @@ export class RowIndex {
     return slot;
   }
 
-  #place(row: number): void {
-    const slot = this.#slotOf(this.id(row), this.part(row));
+  #place(row: number, slot: number): void {
     this.#slots[slot] = row + 1;
     this.#rows[row * ROW_WORDS + SLOT] = slot;
   }
@@ -82,6 +83,6 @@ export class RowIndex {
     this.#rows = new Uint32Array(2 * rows.length);
     this.#rows.set(rows);
     this.#slots = new Int32Array(2 * this.#slots.length);
-    for (let row = 0; row < this.count; row++) this.#place(row);
+    for (let row = 0; row < this.count; row++) this.#place(row, this.#slotOf(this.id(row), this.part(row)));
   }
 }

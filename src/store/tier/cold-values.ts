@@ -132,7 +132,7 @@ export class ColdValues {
     stubs.set(first, StubWord.state, OWNED);
     this.#countValue(hotBytes, 1);
     this.tier.counts.cooled++;
-    this.#memory.journal?.onUndo(() => this.drop(first));
+    this.#memory.journal?.onUndo(this.#drop, first);
     return first;
   }
 
@@ -144,13 +144,18 @@ export class ColdValues {
     this.hold(stub);
     const { journal, keeper } = this.#memory;
     if (journal === undefined) return this.#passHold(stub, keeper);
-    journal.onCommit(() => this.#passHold(stub, keeper));
-    journal.onUndo(() => {
-      this.#countValue(this.hotBytesOf(stub), 1);
-      this.#flag(stub, OWNED, true);
-      this.letGo(stub);
-    });
+    journal.onCommit(keeper === undefined ? this.#letGo : () => this.#passHold(stub, keeper), stub);
+    journal.onUndo(this.#ownAgain, stub);
   }
+
+  // Actions for the journal.
+  readonly #drop = (stub: Stub): void => this.drop(stub);
+  readonly #letGo = (stub: Stub): void => this.letGo(stub);
+  readonly #ownAgain = (stub: Stub): void => {
+    this.#countValue(this.hotBytesOf(stub), 1);
+    this.#flag(stub, OWNED, true);
+    this.letGo(stub);
+  };
 
   #passHold(stub: Stub, keeper: BlockKeeper | undefined): void {
     if (keeper?.holdsStub(stub) !== true) this.letGo(stub);
@@ -230,9 +235,13 @@ export class ColdValues {
     return this.#stubs.get(stub, StubWord.sumHigh);
   }
 
+  /** Must be called before a value that has a sum gets another. */
+  keepSum(stub: Stub): void {
+    const [low, high] = [this.sumLowOf(stub), this.sumHighOf(stub)];
+    this.#memory.journal?.onUndo(() => this.setSum(stub, low, high));
+  }
+
   setSum(stub: Stub, low: number, high: number): void {
-    const [oldLow, oldHigh] = [this.sumLowOf(stub), this.sumHighOf(stub)];
-    this.#memory.journal?.onUndo(() => this.setSum(stub, oldLow, oldHigh));
     this.#stubs.set(stub, StubWord.sumLow, low);
     this.#stubs.set(stub, StubWord.sumHigh, high);
   }

@@ -91,6 +91,7 @@ describe('a script that can still reach its replies is stopped', () => {
     ['', `for _, v in pairs(${MGET}) do t[i] = v end`],
     ['', `local _, reply = ipairs(${MGET}) t[i] = reply`],
     ['', `local _, v = assert(1, ${GET}) t[i] = v`],
+    ['', `t[i] = { pcall(function() assert(unpack(redis.call('MGET', 'missing', 'v'))) end) }`],
     ['', `tostring(${MGET})`],
     ['', `local v = ${GET} t[i] = function() return v end`],
     ['', `local _, error = pcall(function() return _G[${GET}] end) t[i] = error`],

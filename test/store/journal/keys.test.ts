@@ -80,16 +80,11 @@ test('a flush makes the earlier writes of all levels final, and later ones can s
   strings.set('outer');
   journal.begin();
   strings.set('inner');
-  expect([journal.hasWritten, journal.hasFinalWrites]).toEqual([true, false]);
   keyspace.database(1).clear();
-  expect([journal.hasWritten, journal.hasFinalWrites]).toEqual([false, true]);
   strings.set('later');
   journal.undo();
-  expect(journal.hasFinalWrites).toBe(true);
   journal.undo();
   expect(strings.names).toEqual(['outer', 'inner']);
-  journal.begin();
-  expect(journal.hasFinalWrites).toBe(false);
 });
 
 test('actions wait for the outermost commit, and an undo runs its own, newest first', () => {

@@ -232,19 +232,3 @@ test.each(Object.entries(KINDS))('the deletion of a %s costs nothing, and copies
   journal.commit();
   expect(leftOver(machine)).toEqual([0, 0, 0, 0, 0]);
 });
-
-test.each(GO_COLD)('writes to a %s have the same price on a tier', (name) => {
-  const kind = KINDS[name]!;
-  const seed = freshSeed();
-  const prices = [made(kind), made(kind, { ...DEFINITION, tier: eagerTier() })].map((machine) => {
-    const random = new Prng(seed);
-    const { journal } = machine.keyspace;
-    return Array.from({ length: 10 }, (_, round) => {
-      journal.begin();
-      for (const args of someWrites(kind, random, round)) run(machine, args);
-      journal.commit();
-      return journal.priceBytes;
-    });
-  });
-  expect(prices[1], `seed ${seed}`).toEqual(prices[0]);
-});

@@ -18,6 +18,7 @@ import {
   ROOT_HEADER_WORDS,
 } from '../../../store/keyspace/value-kinds.ts';
 import { BIG_BYTES, type Memory } from '../../../store/memory/allocator.ts';
+import { PIECE_PRICE_BYTES } from '../../../store/memory/copy-price.ts';
 import { SEGMENT_SHIFT, UNIT_MASK } from '../../../store/memory/segments.ts';
 import type { Shape, SubFilter } from './shape.ts';
 
@@ -189,6 +190,7 @@ export class Chain {
     const [from, to] = [offset >>> 2, (offset + end - start + 3) >>> 2];
     const target = this.bitsOf(i);
     this.#memory.keep(this.#field(i, BLOCK), 4 * from, 4 * to);
+    this.#memory.journal?.price.add(PIECE_PRICE_BYTES + 5 * (to - from));
     this.#digestWords(i, from, to, -1);
     target.bytes.set(bytes.subarray(start, end), target.start + offset);
     this.#digestWords(i, from, to, 1);
@@ -261,6 +263,7 @@ export class Chain {
         wereSet = false;
         if (sets) {
           this.#memory.keep(this.#field(i, BLOCK), 4 * position, 4 * position + 4);
+          this.#memory.journal?.price.add(PIECE_PRICE_BYTES);
           words[this.#bitsAt + position] = changed;
           this.#digestWord(i, position, word, -1);
           this.#digestWord(i, position, changed, 1);

@@ -14,13 +14,15 @@ import { writeFilter } from './rdb.ts';
 
 /** Bytes that take about as long to move as an element of another type. */
 const ELEMENT_BYTES = 1 * KiB;
+/** Memory of the journal's copies of all bits, which it keeps in small pieces, against that of the bits. */
+const PIECES_FACTOR = 1.25;
 
 function chainKind(memory: Memory): ValueKind {
   // Removed filters are freed while a command has another one open, so these are not the commands' Chain.
   const [chain, source] = [new Chain(memory), new Chain(memory)];
   return {
     rootBytes: ROOT_BYTES,
-    logicalBytes: (words, root) => chain.open(words, root).bytes,
+    smallBytes: (words, root) => Math.ceil(PIECES_FACTOR * chain.open(words, root).bytes),
     *digestElements(words, root, sum) {
       for (let i = 0; i < chain.open(words, root).length; i++)
         for (let from = 0, { bytes } = chain.subFilter(i); from < bytes; from += DIGEST_BATCH_BYTES) {

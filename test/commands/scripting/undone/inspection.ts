@@ -98,7 +98,7 @@ function checkSortedSet(memory: Memory, kind: ZsetTree, words: Uint32Array, root
 
 function checkList(kind: ListBlocks, words: Uint32Array, root: number): void {
   let [before, block] = [0, words[root + FIRST]!];
-  for (let left = kind.blocks(words, root); left > 0; left--) {
+  for (let left = kind.blockCount(words, root); left > 0; left--) {
     assert(block !== 0 && kind.before(block) === before, 'a block knows the one before it');
     [before, block] = [block, kind.behind(block)];
   }
