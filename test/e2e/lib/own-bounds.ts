@@ -278,6 +278,7 @@ export const OWN_BOUNDS: Readonly<Record<string, (() => Worst) | string>> = {
   'holdfast|imported': short(['HOLDFAST', 'IMPORTED']),
   'holdfast|snapshotterlogin': short(['HOLDFAST', 'SNAPSHOTTERLOGIN', LONG], { error: '' }),
   'holdfast|shardlogin': short(['HOLDFAST', 'SHARDLOGIN', LONG, LONG], { error: '' }),
+  'holdfast|atomic': short(['HOLDFAST', 'ATOMIC', LONG], { error: 'ERR' }),
   'holdfast|once': () => linear([], ['HOLDFAST', 'ONCE', `${Date.now()}-id`, 'RPUSH', 'l', ...many((i) => i)]),
   'holdfast|part': () => ({ msMax: LINEAR_MS, calls: partsOfList() }),
   'holdfast|install': () => linear(partsOfList(), ['HOLDFAST', 'INSTALL', 'l', 1, COUNT / 20, -1]),
