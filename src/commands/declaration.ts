@@ -2,7 +2,7 @@
 // (spec.ts) adds the handler.
 import type { Args } from '../resp/args.ts';
 import type { EventRule, Propagation } from './effects/effects.ts';
-import type { Growth } from './growth/gauge.ts';
+import type { Growth, Scene } from './growth/gauge.ts';
 import type { FunctionLibraries } from './scripting/function-libraries.ts';
 import type { KnownScripts } from './scripting/known-scripts.ts';
 
@@ -157,6 +157,8 @@ interface CommandTraits {
   readonly events?: EventRule;
   /** Bound on the memory that a write makes (growth/gauge.ts). Every write has this. */
   readonly grows?: Growth;
+  /** Bound on what the journal copies for a short write that may rewrite all of a value. Others are priced afterwards. */
+  readonly copies?: (scene: Pick<Scene, 'db' | 'keyspace'>, args: Args) => number;
   /** Read that replies the same on every node, so that scripts may call it. scripting/callable.ts lists Redis's own. */
   readonly repliesAlike?: boolean;
   /** Write that reads its key, but replies only with a number. Its reply needs no forecast (reply-forecast.ts). */

@@ -133,6 +133,7 @@ function specOf(
     isPortable: fields.isPortable,
     events: fields.events,
     grows: fields.grows,
+    copies: fields.copies,
     repliesAlike: fields.repliesAlike,
     repliesNumber: fields.repliesNumber,
     onlyMoves: fields.onlyMoves,

@@ -320,7 +320,8 @@ export class Room implements MachinePart, State {
     if (isCounted && this.#sumBytes >= ROUGH_SUM_BYTES_MAX)
       bytes = Math.max(0, bytes - existingKeyBytes(context, spec));
     // The journal's copies are working memory.
-    const copiedBytes = Math.max(0, context.keyspace.journal.priceBytes - WORKING_BYTES_FREE);
+    const priceBytes = context.keyspace.journal.priceBytes + (spec.copies?.(context, context.args) ?? 0);
+    const copiedBytes = Math.max(0, priceBytes - WORKING_BYTES_FREE);
     if (!isCounted && copiedBytes === 0) return 'run';
     const next = { neededBytes: bytes + copiedBytes, madeBytes: demand.madeBytes };
     const verdict = this.judgeRest(context, next, isRefusedForMemory(spec, false) ? claim : 'overdraft');

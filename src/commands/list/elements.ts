@@ -9,7 +9,7 @@ import { asSent } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { firstKeyIsAbsent } from '../no-change.ts';
 import { family, ONE_KEY, type CommandSpec } from '../spec.ts';
-import { inserting, replacing } from './growth.ts';
+import { inserting, replacing, rewrittenByRemoval } from './growth.ts';
 import { ELEMENT_BYTES_MAX } from './reader.ts';
 import { blockFill, elementTooLong, isList, listsOf, replyElement } from './values.ts';
 
@@ -322,6 +322,7 @@ export const listElementCommands: readonly CommandSpec[] = [
     summary: 'Takes elements out of a list that match',
     complexity: 'O(N) where N is the length of the list',
     grows: 'never',
+    copies: rewrittenByRemoval,
     propagates: asSent,
     events: eventThenDel('l', 'lrem'),
     changesNothing: firstKeyIsAbsent,

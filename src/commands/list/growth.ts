@@ -1,8 +1,10 @@
 // Bounds on the growth of lists.
+import { MiB } from '../../base/limits.ts';
+import type { Args } from '../../resp/args.ts';
 import { ValueType } from '../../store/keyspace/types.ts';
 import { BLOCK_BYTES_MAX } from '../../store/memory/allocator.ts';
 import { integerClamped } from '../arguments.ts';
-import type { Gauge } from '../growth/gauge.ts';
+import type { Gauge, Scene } from '../growth/gauge.ts';
 import { allocated, roundingBytes } from '../growth/sizes.ts';
 import { blockBytesMax } from './lists.ts';
 import { listsOf } from './values.ts';
@@ -10,6 +12,8 @@ import { listsOf } from './values.ts';
 /** Memory of a block besides its elements, and of an element besides its text. */
 const BLOCK_BYTES = 40;
 const ENTRY_BYTES = 10;
+/** Size of a list up to which its copy is not worth a search. */
+const UNSEARCHED_BYTES_MAX = 32 * MiB;
 
 /** Returns the memory of the blocks of a new list besides its elements, which take `bytes` in listpacks. */
 export function blocksBytes(count: number, bytes: number, fill: number): number {
@@ -50,6 +54,16 @@ export function inserting(gauge: Gauge): number {
   const blockBytes = allocated(listsOf(keyspace).blockBytesWith(key, args.bytes, args.start(3), args.end(3)));
   gauge.borrow(blockBytes);
   return blockBytes + pushing(gauge);
+}
+
+/** Bounds the blocks that LREM rewrites, unless they are few. */
+export function rewrittenByRemoval({ db, keyspace }: Pick<Scene, 'db' | 'keyspace'>, args: Args): number {
+  const wanted = integerClamped(args, 2);
+  if (Number.isNaN(wanted) || Math.abs(wanted) === 1) return 0;
+  const key = db.findAhead(args.bytes, args.start(1), args.end(1));
+  const lists = listsOf(keyspace);
+  if (key === 0 || keyspace.type(key) !== ValueType.list || !lists.isLarger(key, UNSEARCHED_BYTES_MAX)) return 0;
+  return lists.blockBytesAround(key, wanted, args.bytes, args.start(3), args.end(3));
 }
 
 /** Bounds the move of an element from an end of the list at argument 1. The block that it leaves may keep its size. */

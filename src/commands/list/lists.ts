@@ -135,6 +135,36 @@ export class Lists implements TypeValues {
     return 0;
   }
 
+  /** Returns whether the list's listpacks together exceed `bytes`. Moves the cursor, and counts no steps. */
+  isLarger(h: Handle, bytes: number): boolean {
+    let left = bytes;
+    for (this.seek(h, 0); this.valid && left >= 0; this.#open(this.#form.behind(this.#block)))
+      left -= this.#list.totalBytes;
+    return left < 0;
+  }
+
+  /**
+   * Returns the size of the blocks that have this element, and of the block behind each, whose digest depends on it.
+   * `wanted` limits their number as in LREM. Moves the cursor, and counts no steps.
+   */
+  blockBytesAround(h: Handle, wanted: number, bytes: Uint8Array, start: number, end: number): number {
+    const [form, list] = [this.#form, this.#list];
+    let [sum, counted, left] = [0, 0, Math.abs(wanted) || Infinity];
+    for (this.seek(h, wanted < 0 ? -1 : 0); this.valid && left > 0;) {
+      const [block, behind] = [this.#block, form.behind(this.#block)];
+      if (list.find(list.first(), bytes, start, end, 0) !== 0) {
+        left--;
+        for (const each of wanted < 0 ? [behind, block] : [block, behind]) {
+          if (each === 0 || each === counted) continue;
+          this.#open((counted = each));
+          sum += HEAD_BYTES + list.totalBytes;
+        }
+      }
+      this.#open(wanted < 0 ? form.before(block) : behind);
+    }
+    return sum;
+  }
+
   // Cursor.
 
   /** Moves to the element at `index`, negative from the end. Returns false, on no element, if there is none. */

@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { KiB, MiB } from '../../../src/base/limits.ts';
 import { Prng } from '../../../src/base/prng.ts';
+import { OVERDRAFT } from '../../../src/commands/growth/room.ts';
 import type { Machine } from '../../../src/engine/machine/machine.ts';
 import { DEFINITION } from '../../../src/features/all.ts';
 import { Memory } from '../../../src/store/memory/allocator.ts';
@@ -99,6 +100,26 @@ test('pushes and pops of a long list cost little more than its ends', () => {
     ),
   ).toBeLessThan(200 * KiB);
 });
+
+test.each([0, 100, -100])(
+  'LREM with the count %i waits for room before it rewrites a large list',
+  (count) => {
+    const machine = made([['RPUSH', 'k', 'only once']]);
+    const long = 'l'.repeat(MiB);
+    run(
+      machine,
+      each(80, () => ['RPUSH', 'k', 'x', long]),
+    );
+    const accounts = [{ scope: OVERDRAFT, roomBytes: 8 * MiB, slackBytes: 0, spentBytes: 0 }];
+    machine.room.grant({ basis: 0, answeredIndex: 1, accounts });
+    const remove = (element: string): string[] =>
+      apply(machine, command('EVAL', "return redis.call('LREM', 'k', unpack(ARGV))", 0, count, element));
+    expect(remove('only once')).toEqual([':1\r\n']);
+    expect(remove('x')).not.toEqual([':80\r\n']);
+    expect(machine.room.isGrantOwed).toBe(true);
+  },
+  60_000,
+);
 
 test.each(Object.entries(KINDS))(
   'writes to a %s have one price, also after a reload and on a tier',
