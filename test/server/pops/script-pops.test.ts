@@ -70,7 +70,7 @@ describe('nothing is kept of a script', () => {
     expect([kept.size, other.ask('ZSCORE qz b')]).toEqual([0, null]);
   });
 
-  test('that fails, whose member stays', () => {
+  test('failing after its removal, which is undone', () => {
     const { kept, other, worker } = queues();
     worker.ask('EVAL', `${REMOVE} error('b', 0)`, 1, 'qz');
     expect([kept.size, other.ask('ZSCORE qz b')]).toEqual([0, '0.1']);
