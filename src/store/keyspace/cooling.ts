@@ -29,8 +29,8 @@ const ALL_PASSING_BYTES = 4 * KiB;
 /** Most such rounds in one entry. A script of a million calls on one large value would be ended as a poison record. */
 const ALL_ROUNDS_MAX = 1000;
 /**
- * New memory from which a script or a transaction moves the hand. Only the keys that it has written can go cold before
- * its end, so a smaller one leaves the choice among all keys to the next command.
+ * New memory from which a script or a transaction moves the hand, unless LAP_SHARE is less. Only the keys that it has
+ * written can go cold before its end, so a smaller one leaves the choice among all keys to the next command.
  */
 const JOURNALED_BYTES_MIN = 4 * MiB;
 
@@ -69,7 +69,8 @@ export class Cooling {
     const { coolsAll, lowerings, memoryBytes } = cold.tier;
     if (coolsAll) return this.#coolAll(loading);
     if (cold.mustShed) cold.shed(internals.residentBytes <= PRESSED * memoryBytes);
-    if ((internals.memory.journal?.bornBytes ?? Infinity) < JOURNALED_BYTES_MIN) return;
+    const { journal } = internals.memory;
+    if (journal !== undefined && journal.bornBytes < Math.min(JOURNALED_BYTES_MIN, LAP_SHARE * memoryBytes)) return;
     // No command pays for the excess over a lowered target, which may be gigabytes. Idle time does.
     if (lowerings !== this.#lowerings) this.#paidBytes = internals.residentBytes;
     this.#lowerings = lowerings;
