@@ -11,8 +11,15 @@ export class Unknown extends Unreachable {
     super(`The outcome is unknown: ${why}. Check it before you try again.`);
   }
 }
-/** The login has ended. */
-export class LoggedOut extends Error {}
+/** Requests that may change something, and have no result yet. */
+let actionsUnderWay = 0;
+/** The login has ended. An action under way may have run before: a restarted node, or another one, knows nothing of it. */
+export class LoggedOut extends Error {
+  constructor() {
+    const unknown = ' The outcome of your last action is unknown: check it before you try again.';
+    super(`Log in again.${actionsUnderWay > 0 ? unknown : ''}`);
+  }
+}
 /** The node refused the request. The message is its error text. */
 export class Refused extends Error {}
 /** The user lacks the permission. Do not retry: each refusal adds an entry to ACL LOG. */
@@ -40,6 +47,12 @@ export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 export async function ask(name, body, msMax = ANSWER_MS_MAX) {
   const signal = AbortSignal.timeout(msMax);
   if (body === undefined) return send(name, signal);
+  actionsUnderWay++;
+  return sendWithId(name, signal, body).finally(() => actionsUnderWay--);
+}
+
+/** @param {string} name @param {AbortSignal} signal @param {object} body */
+async function sendWithId(name, signal, body) {
   const id = crypto.getRandomValues(new Uint32Array(4)).join('-');
   for (let tries = 0; ; tries++) {
     try {
@@ -54,7 +67,7 @@ export async function ask(name, body, msMax = ANSWER_MS_MAX) {
 }
 
 /**
- * Sends a POST that only reads. It has no id: reads are so many that they would displace the ids of the writes.
+ * Sends a POST that does no harm if it runs twice. It has no id: reads would displace the ids of the writes.
  * @param {string} name @param {object} body @param {number} [msMax] @returns {Promise<any>}
  */
 export const query = (name, body, msMax = ANSWER_MS_MAX) => send(name, AbortSignal.timeout(msMax), body);
@@ -73,7 +86,7 @@ async function send(name, signal, body, headers) {
   if (response.ok) return answer;
   const error = String(answer?.error ?? `The node answered with ${response.status}.`);
   if (response.status === 413) throw new TooLarge(error);
-  throw response.status === 401 ? new LoggedOut(kindly(error)) : refusal(error);
+  throw response.status === 401 ? new LoggedOut() : refusal(error);
 }
 
 /** @param {Response} response */

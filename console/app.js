@@ -30,10 +30,10 @@ const SECTIONS = ['server', 'persistence', 'replication', 'memory', 'tier', 'raf
 
 /**
  * `denied` has the full names of the commands that the user can run on no key here, such as config|set.
- * `mayWriteAny`: some other command is a write. `shard` is
- * empty without shards. `role` is INFO's follow_role, and `primary` the address that takes the writes.
- * @typedef {{ login: string, user: string, denied: string[], mayWriteAny: boolean, node: string, httpPortOffset: number, historyIsNotKept: string, shard: string,
- * role: string, primary?: string }} Who
+ * `mayWriteAny` says that some other command is a write. `shard` is empty without shards. `role` is INFO's follow_role,
+ * and `primary` the address that takes the writes.
+ * @typedef {{ login: string, user: string, denied: string[], mayWriteAny: boolean, node: string,
+ * httpPortOffset: number, historyIsNotKept: string, shard: string, role: string, primary?: string }} Who
  */
 /**
  * @typedef {{ node: string, state: string, leader: string, cluster: string, term: number, members: Record<string,
@@ -67,7 +67,7 @@ const PAGES = {
 
 /** Returns the text for an exception, and ends the login if the node has. @param {unknown} error */
 function explain(error) {
-  if (error instanceof LoggedOut) endLogin('Log in again.');
+  if (error instanceof LoggedOut) endLogin(error.message);
   return [LoggedOut, Refused, Unreachable].some((kind) => error instanceof kind)
     ? /** @type {Error} */ (error).message
     : String(error);
@@ -265,7 +265,7 @@ export class App {
   /** Follows a switchover, and changes of the user's rights. It needs no permission. */
   async #askWho() {
     const who = await ask('who');
-    if (who.user === undefined) throw new LoggedOut('Log in again.');
+    if (who.user === undefined) throw new LoggedOut();
     const offersChange = who.role !== this.who.role || String(who.denied) !== String(this.who.denied);
     this.who = who;
     if (offersChange) void this.#mayLeave().then((may) => may && this.#open());

@@ -41,6 +41,18 @@ function rowSeen(read, key, name, reply) {
   return { key, read: [read, key, name], reply, failure, isOptional: true };
 }
 
+/**
+ * Returns the precondition that the key still exists. Without it, a new row would make the key again, with no TTL.
+ * @param {Bytes} key @param {string} type @returns {Seen}
+ */
+const keySeen = (key, type) => ({
+  key,
+  read: ['TYPE', key],
+  reply: type,
+  failure: () => NO_SUCH_KEY,
+  isOptional: true,
+});
+
 /** @param {Bytes} key @param {Bytes} index @param {Bytes} reply @returns {Seen} */
 const elementSeen = (key, index, reply) => ({
   key,
@@ -99,7 +111,7 @@ export const DICTIONARY = {
 export const HASH = {
   add: (key, [name, value] = ['', ''], old, seconds) => ({
     commands: [['HSETEX', key, ...(seconds === undefined ? ['KEEPTTL'] : ['EX', seconds]), 'FIELDS', 1, name, value]],
-    seen: rowSeen('HGET', key, name, old),
+    seen: rowSeen('HGET', key, name, old) ?? keySeen(key, 'hash'),
     said: () => 'Written.',
   }),
   edit: (key, name = '', old = '', value = '') =>
@@ -130,7 +142,8 @@ export const LIST = {
 
 /** @type {RowChanges} */
 export const SET = {
-  add: (key, [member] = ['']) => single(['SADD', key, member], 'Added.', 'The set has this member already.'),
+  add: (key, [member] = ['']) =>
+    single(['SADD', key, member], 'Added.', 'The set has this member already.', keySeen(key, 'set')),
   remove: (key, member = '') => single(['SREM', key, member], 'Removed.', 'There is no such member.'),
 };
 
@@ -138,7 +151,7 @@ export const SET = {
 export const SORTED_SET = {
   add: (key, [member, score] = ['', '0'], old) => ({
     commands: [['ZADD', key, score, member]],
-    seen: rowSeen('ZSCORE', key, member, old),
+    seen: rowSeen('ZSCORE', key, member, old) ?? keySeen(key, 'zset'),
     said: ([added]) => (added === 1 ? 'Added.' : 'The score is set.'),
   }),
   edit: (key, member = '', old = '0', score = '0') =>

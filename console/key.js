@@ -1,5 +1,5 @@
 // The pane beside the list of keys: one key with the actions on it, a key's history, or the form for a new key.
-import { errorOf, run, runAll } from './api.js';
+import { errorOf, run, runAll, Unreachable } from './api.js';
 import { DICTIONARY, FILTER, JSON_DOCUMENT, KEY, TEXT } from './changes.js';
 import { DOCUMENT, documentView } from './document.js';
 import { BLOOM_FILTER, filterView } from './filter.js';
@@ -145,7 +145,10 @@ export class KeyPane {
     // Only the facts are read again after a write, so that text in the other fields stays. They also show that the key
     // was deleted or renamed.
     const showFacts = async () => {
-      const now = await factsOf(at);
+      // A toast about the node would replace the one with the write's outcome.
+      const now = await factsOf(at).catch((error) =>
+        error instanceof Unreachable ? error.message : Promise.reject(error),
+      );
       put(line, typeof now === 'string' ? now : factsText(now));
       if (typeof now === 'string') return;
       card.querySelector('#persist')?.toggleAttribute('hidden', now.ttlMs < 0);

@@ -11,6 +11,8 @@ const LOGOUT_MS_MAX = 4000;
 
 /** True once the reload has begun. Requests still fail until it ends, and must not begin it again. */
 let hasEnded = false;
+/** True once the user has asked to log out. Any request may then be the first to learn that the login has ended. */
+let isLeaving = false;
 
 /** Returns the browser's login, and shows the form first if it has none. @returns {Promise<Who>} */
 export async function logIn() {
@@ -26,20 +28,22 @@ export async function logIn() {
 
 /** Ends the login on the node. Throws if the node has not confirmed that. */
 export async function logOut() {
+  isLeaving = true;
   try {
-    await ask('logout', {}, LOGOUT_MS_MAX);
+    await query('logout', {}, LOGOUT_MS_MAX);
   } catch (error) {
     if (!(error instanceof LoggedOut)) throw error;
   }
-  // The rest of the address may name a key or a query.
-  endLogin('', `/${location.hash.split('/')[0]}`);
+  endLogin('');
 }
 
-/** @param {string} why is shown in the form @param {string} [address] */
-export function endLogin(why, address = location.href) {
+/** @param {string} why is shown in the form */
+export function endLogin(why) {
   if (hasEnded) return;
   hasEnded = true;
   put(document.body);
+  // The rest of the address may name a key or a query.
+  const address = isLeaving ? `/${location.hash.split('/')[0]}` : location.href;
   history.replaceState({ whyLoggedOut: why }, '', address);
   location.reload();
 }

@@ -1,5 +1,5 @@
 // The table of a collection's rows. They are read in pages from a position, and edited or removed in place.
-import { errorOf, Refused, run, runAll } from './api.js';
+import { errorOf, Refused, run, runAll, Unreachable } from './api.js';
 import { h, put, table } from './dom.js';
 import { clipped, short, shown, span } from './format.js';
 import {
@@ -173,7 +173,9 @@ class Rows {
       if (error instanceof Changed) await this.#refresh();
       throw error;
     }
-    await this.#refresh();
+    await this.#refresh().catch((error) => {
+      throw error instanceof Unreachable ? new Unreachable(`Done, but the table is stale. ${error.message}`) : error;
+    });
   }
 
   #addForm() {

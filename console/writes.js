@@ -6,7 +6,7 @@ import { confirmed, toast } from './dom.js';
 
 /** Longest wait for a write. It outlasts a change of leader, after which the node knows the outcome. */
 const WRITE_MS_MAX = 30_000;
-const BUSY = 'Other clients write to this key too often to check that the value is still the one shown.';
+const BUSY = 'Other clients write to this key too often to check that it is still as shown.';
 
 /** The precondition of a write does not hold. */
 export class Changed extends Refused {
@@ -45,7 +45,7 @@ export class Writer {
    */
   async write(change) {
     const { commands, seen, said, whyNot } = change;
-    const text = JSON.stringify(commands);
+    const text = JSON.stringify([commands, seen?.reply]);
     const earlier = this.#doubted?.text === text ? this.#doubted : undefined;
     const { id } = earlier ?? (await ask('write-id'));
     this.#doubted = { text, id };
@@ -54,8 +54,10 @@ export class Writer {
       throw error;
     });
     if (answer.outcome === 'unknown') throw new Unknown(answer.error.replace(/^(UNCERTAIN|DONE) /, ''));
-    // A repetition that does not run says nothing about the attempt before it. An expired id can't help any more.
-    this.#doubted = answer.outcome === 'ran' || answer.error?.startsWith('IDEXPIRED') ? undefined : earlier;
+    // A refused repetition says nothing about the attempt before it. After a change, the same commands mean another
+    // write, such as the removal of the element that has moved to this index. An expired id can't help any more.
+    const isOver = ['ran', 'changed'].includes(answer.outcome) || answer.error?.startsWith('IDEXPIRED');
+    this.#doubted = isOver ? undefined : earlier;
     const nothing = earlier === undefined ? 'Nothing was written.' : 'Your earlier attempt may have been written.';
     switch (answer.outcome) {
       case 'ran': {
@@ -66,8 +68,11 @@ export class Writer {
         toast(said(answer.replies));
         return answer.replies;
       }
-      case 'changed':
-        throw new Changed(`${seen?.failure(answer.now)} ${nothing}`, answer.now);
+      case 'changed': {
+        // The earlier attempt itself may be the change.
+        const what = earlier === undefined ? seen?.failure(answer.now) : 'The value has changed.';
+        throw new Changed(`${what} ${nothing}`, answer.now);
+      }
       case 'busy':
         if (seen?.isOptional && (await confirmed('Write without a check?', BUSY, 'Write')))
           return this.write({ ...change, seen: undefined });

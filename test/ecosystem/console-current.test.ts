@@ -98,7 +98,7 @@ test("the health is not shown as current while the user's own command holds up t
   const leader = await open('commands');
   await tab.browser.sees('Healthy', '.health');
   await tab.browser.click('#may-write');
-  await leader.ask('CLIENT', 'PAUSE', 15_000, 'WRITE');
+  await leader.ask('CLIENT', 'PAUSE', 600_000, 'WRITE');
   onTestFinished(async () => void (await leader.ask('CLIENT', 'UNPAUSE')));
   await tab.run('SET held 1');
   await tab.browser.sees('has not reported its state', '.banner');
@@ -132,17 +132,18 @@ test('under "All nodes" the figures are those of all nodes, and name a missing o
 });
 
 test('during an election, no alert asks for the majority that is up', async () => {
-  const electing = await startCluster({ nodeDirectives: withConsole });
-  await Promise.all(electing.nodes.map((node) => node.kill9()));
-  // The long timeout holds the members in their election while the page looks.
-  for (const node of electing.nodes) node.start('--election-timeout-ms', '60000');
-  await patiently('the console', async () => (await fetch(consoleOf(electing.node(0)))).ok);
-  await tab.browser.go(consoleOf(electing.node(0)));
-  await tab.browser.click('form.login button');
-  await patiently('an alert that blames no majority', async () => {
-    const [alerts = ''] = await tab.texts('.alerts');
-    return alerts.includes('knows no leader') && !alerts.includes('majority');
+  // After the leader's end, n3 gives no vote for a minute. That holds n2 in its election while the page looks.
+  const timeoutsMs = ['3000', '3000', '60000'];
+  const electing = await startCluster({
+    directives: ['--uncertain-after-ms', '60000'],
+    nodeDirectives: (place, port) => [...withConsole(place, port), '--election-timeout-ms', timeoutsMs[place]!],
   });
+  await electing.lead(electing.node(0));
+  await tab.browser.go(consoleOf(electing.node(1)));
+  await tab.browser.click('form.login button');
+  await tab.browser.sees('n1 leads', '.health');
+  await electing.node(0).kill9();
+  await tab.browser.sees('n2 knows no leader, so its writes wait. An election takes a few seconds', '.alerts');
   await tab.picture('election');
 });
 

@@ -1,6 +1,7 @@
 // The console in a real browser: nothing outlives a login, and a user is offered only what it may do.
 import { expect, onTestFinished, test } from 'vitest';
 import { sharedCluster } from '../e2e/lib/cluster.ts';
+import { ASSERTS_DURATIONS } from '../lib/tiers.ts';
 import { patiently } from './lib/browser.ts';
 import { consoleOf, ConsoleTab, makeUser, PASSWORD, withConsole } from './lib/console-tab.ts';
 
@@ -64,7 +65,7 @@ test("after a reader's login, an administrator sees a dead member at once", asyn
   const startMs = performance.now();
   await changeUser('ada');
   await tab.browser.sees('does not answer', '.nodes');
-  expect(performance.now() - startMs).toBeLessThan(30_000);
+  if (ASSERTS_DURATIONS) expect(performance.now() - startMs).toBeLessThan(30_000);
 });
 
 test('a tab drops its state once another tab has logged in as another user', async () => {

@@ -84,6 +84,19 @@ test('a change to a key that another client has deleted says that there is no su
   expect(await page.node.ask('EXISTS', 'k')).toBe(0);
 });
 
+test.each([
+  ['hash', ['HSET', 'k', 'f', 'v'], { Field: 'new' }],
+  ['set', ['SADD', 'k', 'm'], { Member: 'new' }],
+  ['sorted set', ['ZADD', 'k', '1', 'm'], { Member: 'new', Score: '2' }],
+])('a new row does not make a deleted %s again', async (_, command, fields) => {
+  await page.node.ask(...command);
+  await page.edit('k');
+  await fill(fields);
+  await page.node.ask('DEL', 'k');
+  expect(await page.answerTo('#add')).toContain('no such key');
+  expect(await page.node.ask('EXISTS', 'k')).toBe(0);
+});
+
 test("a string's Write says that it has written, although the connection broke in place of the reply", async () => {
   await page.node.ask('SET', 'k', 'old');
   const proxy = await editByProxy('k');
@@ -97,14 +110,39 @@ test('a write without any reply is called unknown, and counts once if the user r
   await page.node.ask('RPUSH', 'l', 'first');
   const proxy = await editByProxy('l');
   await page.browser.type(ELEMENT, 'second');
-  proxy.cutReplyTo(/"second"/, Infinity);
+  proxy.cutReplyTo(/"second"|"PTTL"/, Infinity);
   expect(await page.answerTo('#add')).toContain('The outcome is unknown');
+  await page.browser.sees('does not answer', '#facts');
   proxy.cutReplyTo(/"second"/, 0);
   expect(await page.answerTo('#add')).toBe('Added at the end.');
   expect(await page.node.ask('LRANGE', 'l', 0, -1)).toEqual(['first', 'second']);
   await page.browser.type(ELEMENT, 'second');
   await page.answerTo('#add');
   expect(await page.node.ask('LLEN', 'l'), 'a later write of the same is another one').toBe(3);
+});
+
+test('the removal of the next element is no repetition of one whose outcome is unknown', async () => {
+  await page.node.ask('RPUSH', 'l', 'a', 'b', 'c');
+  const proxy = await editByProxy('l');
+  proxy.cutReplyTo(/"id":/, Infinity);
+  expect(await page.answerTo('[aria-label="Remove 0"]')).toContain('The outcome is unknown');
+  proxy.cutReplyTo(/"id":/, 0);
+  expect(await page.answerTo('[aria-label="Remove 0"]')).toBe(
+    'The value has changed. Your earlier attempt may have been written.',
+  );
+  expect(await page.answerTo('[aria-label="Remove 0"]')).toBe('Removed.');
+  expect(await page.node.ask('LRANGE', 'l', 0, -1)).toEqual(['c']);
+});
+
+test('a write whose login ends before its reply is called unknown', async () => {
+  await page.visit('#commands');
+  await page.browser.click('#may-write');
+  await page.node.ask('CLIENT', 'PAUSE', 600_000, 'WRITE');
+  onTestFinished(async () => void (await page.node.ask('CLIENT', 'UNPAUSE')));
+  await page.run('INCR n');
+  await page.browser.sees('No answer yet', '.output');
+  await page.node.ask('CLIENT', 'KILL', 'USER', 'default');
+  await page.browser.sees('The outcome of your last action is unknown', 'form.login');
 });
 
 test("a double click on a list's Add adds one element", async () => {

@@ -360,7 +360,11 @@ export class Console implements HttpApp {
       const replies = await login.ask(commands, db);
       return json(200, { replies: replies.map(jsonOf) });
     } catch (thrown) {
-      return json(login.isOver ? 401 : 413, { error: (thrown as Error).message });
+      const { message } = thrown as Error;
+      if (login.isOver) return json(401, { error: message });
+      // The replies were too long. A write has run all the same, so the page must not take this for a refusal.
+      const hasWrites = commands.some((args) => commandError(table, args, NOT_ALLOWED) !== undefined);
+      return hasWrites ? json(409, { error: `UNCERTAIN ${message}` }) : json(413, { error: message });
     }
   }
 }

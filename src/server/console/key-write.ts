@@ -23,11 +23,15 @@ interface Seen {
   readonly read: ArgList;
   /** The reply as JSON. */
   readonly replyText: string;
+  /** The commands name their target, and so hit no other one without the precondition. */
+  readonly isOptional: boolean;
 }
 
 interface Write {
   readonly commands: readonly ArgList[];
   readonly seen: Seen | undefined;
+  /** A single command goes alone where it can, so that it needs no right to transactions. */
+  readonly isTransaction: boolean;
 }
 
 type Outcome =
@@ -64,16 +68,18 @@ export class KeyWrites {
 
   /** Tells for each write whether the user has the rights to all that it sends. Adds nothing to ACL LOG. */
   may(login: Login, { db, writes }: Body): Answer {
-    const parsed = Array.isArray(writes) && writes.length <= WRITES_MAX ? writes.map(writeOf) : [undefined];
-    if (!isCount(db) || !parsed.every((write) => write !== undefined)) return MALFORMED;
+    if (!isCount(db) || !Array.isArray(writes) || writes.length > WRITES_MAX) return MALFORMED;
+    const parsed = writes.map((write) => this.#writeOf(login, write, db));
+    if (!parsed.every((write) => write !== undefined)) return MALFORMED;
     return [200, { allowed: parsed.map((write) => this.#denial(login, write, db) === undefined) }];
   }
 
   /** `readOnly` says why nobody may write here, if that is so. */
   async write(login: Login, body: Body, readOnly: string | undefined): Promise<Answer> {
     const { db, id } = body;
-    const write = writeOf(body);
-    if (write === undefined || !isCount(db) || (id !== undefined && typeof id !== 'string')) return MALFORMED;
+    if (!isCount(db) || (id !== undefined && typeof id !== 'string')) return MALFORMED;
+    const write = this.#writeOf(login, body, db);
+    if (write === undefined) return MALFORMED;
     const { table } = this.#server;
     const error = [
       ...write.commands.map((command) => commandError(table, command, readOnly)),
@@ -94,9 +100,16 @@ export class KeyWrites {
     }
   }
 
+  /** For a user without the right to transactions, an optional precondition is only read just before the write. */
+  #writeOf(login: Login, json: unknown, db: number): Write | undefined {
+    const write = writeOf(json);
+    const mayGoAlone = write?.seen?.isOptional === true && write.commands.length === 1;
+    return mayGoAlone && this.#denial(login, write, db) !== undefined ? { ...write, isTransaction: false } : write;
+  }
+
   /** Checks the write's own commands first, so that a refusal names what the user has asked for. */
   #denial(login: Login, write: Write, db: number): string | undefined {
-    return [...write.commands, ...checkOf(write), ...(isTransaction(write) ? [['MULTI'], ['EXEC']] : [])]
+    return [...write.commands, ...checkOf(write), ...(write.isTransaction ? [['MULTI'], ['EXEC']] : [])]
       .map((command) => denialFor(this.#server, login, command, db))
       .find((denial) => denial !== undefined);
   }
@@ -123,7 +136,7 @@ async function attempt(client: LocalClient, write: Write, id: string | undefined
     if (failure !== undefined) return failure;
     if (JSON.stringify(now) !== write.seen.replyText) return { outcome: 'changed', now };
   }
-  if (isTransaction(write)) return transact(client, write.commands, id);
+  if (write.isTransaction) return transact(client, write.commands, id);
   const replies = await client.ask([withId(id, write.commands[0]!)]);
   return failureIn(replies) ?? { outcome: 'ran', replies: replies.map(jsonOf) };
 }
@@ -145,23 +158,25 @@ function failureIn(replies: readonly RespValue[]): Outcome | undefined {
   return { outcome: /^(?:UNCERTAIN|DONE) /.test(error) ? 'unknown' : 'refused', error };
 }
 
-/** A single command goes alone, so that it needs no right to transactions. */
-const isTransaction = ({ commands, seen }: Write): boolean => commands.length > 1 || seen !== undefined;
-
 const withId = (id: string | undefined, command: ArgList): ArgList =>
   id === undefined ? command : ['HOLDFAST', 'ONCE', id, ...command];
 
-const checkOf = ({ seen }: Write): ArgList[] => (seen === undefined ? [] : [['WATCH', seen.key], seen.read]);
+const checkOf = ({ isTransaction, seen }: Write): ArgList[] =>
+  seen === undefined ? [] : [...(isTransaction ? [['WATCH', seen.key]] : []), seen.read];
 
 function writeOf(json: unknown): Write | undefined {
   const { commands: list, seen } = isRecord(json) ? json : {};
   if (!Array.isArray(list) || list.length === 0 || list.length > COMMANDS_MAX) return undefined;
   const commands = list.map(commandFromJson);
   if (!commands.every((command) => command !== undefined)) return undefined;
-  if (seen === undefined) return { commands, seen };
-  const { key: name, read: reading, reply } = isRecord(seen) ? seen : {};
+  if (seen === undefined) return { commands, seen, isTransaction: commands.length > 1 };
+  const { key: name, read: reading, reply, isOptional } = isRecord(seen) ? seen : {};
   const [key] = commandFromJson([name]) ?? [];
   const read = commandFromJson(reading);
   if (key === undefined || read === undefined || reply === undefined) return undefined;
-  return { commands, seen: { key, read, replyText: JSON.stringify(reply) } };
+  return {
+    commands,
+    seen: { key, read, replyText: JSON.stringify(reply), isOptional: isOptional === true },
+    isTransaction: true,
+  };
 }

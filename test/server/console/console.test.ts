@@ -339,6 +339,26 @@ test('a user without the right to transactions may make only writes of one comma
   expect(await write(app, [own])).toEqual({ outcome: 'ran', replies: ['OK'] });
 });
 
+test('a user without the right to transactions edits a row after a plain check, but no element of a list', async () => {
+  admin('ACL SETUSER app on >pw +@read +@write ~*');
+  const app = await logIn('app', 'pw');
+  await write(app, [['HSET', 'h', 'f', 'old']]);
+  await write(app, [['RPUSH', 'l', 'old']]);
+  const field = { seen: { key: 'h', read: ['HGET', 'h', 'f'], reply: 'old', isOptional: true } };
+  expect(await write(app, [['HSET', 'h', 'f', 'new']], field)).toEqual({ outcome: 'ran', replies: [0] });
+  expect(await write(app, [['HSET', 'h', 'f', 'newer']], field)).toEqual({ outcome: 'changed', now: 'new' });
+  expect(await write(app, [['CONFIG', 'SET', 'timeout', 1]], field)).toMatchObject({ outcome: 'refused' });
+  const element = { seen: { key: 'l', read: ['LINDEX', 'l', 0], reply: 'old' } };
+  expect(await write(app, [['LSET', 'l', 0, 'new']], element)).toMatchObject({ outcome: 'refused' });
+});
+
+test('a write whose reply is too long is not called refused', async () => {
+  const cookie = await logIn();
+  await run(cookie, [['SETRANGE', 'long', ANSWER_BYTES_MAX, 'x']], { write: true });
+  expect(await run(cookie, [['GETDEL', 'long']], { write: true })).toMatch(/^UNCERTAIN the reply is larger/);
+  expect(await run(cookie, [['EXISTS', 'long']])).toEqual([0]);
+});
+
 test('an answer that is too long costs no more than itself', async () => {
   const cookie = await logIn();
   admin(`SET big ${'x'.repeat(ANSWER_BYTES_MAX)}`);
