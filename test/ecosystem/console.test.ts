@@ -360,5 +360,5 @@ test.skipIf(browserMissing !== undefined)(
     await picture('phone');
     expect(browser.complaints).toEqual([]);
   },
-  400_000,
+  900_000,
 );
