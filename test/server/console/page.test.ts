@@ -12,9 +12,9 @@ const { clipped, shown, wholeCharacters } = await load<{
   wholeCharacters: (stretch: Bytes) => { part: Bytes; size: number };
 }>('format');
 const { searchOf } = await load<{ searchOf: (typed: string) => { key: string; match: string } | undefined }>('search');
-const { linkOf, linkedKey } = await load<{
+const { linkOf, addressOf } = await load<{
   linkOf: (db: number, key: Bytes) => string;
-  linkedKey: (hash: string) => { db: number; key: Bytes } | undefined;
+  addressOf: (hash: string) => { at: unknown };
 }>('links');
 const { foldersAlong, Listing } = await load<{
   foldersAlong: (path: string) => object[];
@@ -83,8 +83,8 @@ test('a search finds parts of names, patterns, and names that look like patterns
 
 test('each key has an address, whatever its bytes', () => {
   for (const key of ['a', 'user:1/ü?#%', bytes(Buffer.from([0xff, 0x25, 0x41]))])
-    expect(linkedKey(linkOf(3, key))).toEqual({ db: 3, key });
-  for (const hash of ['', '#keys', '#keys/0/', '#members']) expect(linkedKey(hash)).toBeUndefined();
+    expect(addressOf(linkOf(3, key)).at).toEqual({ db: 3, key });
+  for (const hash of ['', '#keys', '#keys/0/', '#members']) expect(addressOf(hash).at).toBeUndefined();
 });
 
 test('JSON is indented and keeps every digit, member and character', () => {
