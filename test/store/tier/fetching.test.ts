@@ -19,10 +19,10 @@ function crowded() {
   const disk = new MemoryDisk(64 * KiB);
   const { counts } = (ManualNode.tier = new Tier(disk, 16 * MiB));
   const node = ManualNode.leader('--tier-dir', 'tier', '--tier-memory', '16mb');
-  node.connect().sendBytes(resp(['JSON.SET', 'doc', '$', JSON.stringify('.'.repeat(2000))]));
-  node.commitAll();
-  const script = `for i = 1, ${VALUES} do redis.call('SET', 'k' .. i, string.rep('.', 2000) .. i) end`;
-  node.connect().sendBytes(resp(['EVAL', script, '0']));
+  // During a script, only the keys that it has written go cold.
+  const script = `redis.call('JSON.SET', 'doc', '$', ARGV[1])
+    for i = 1, ${VALUES} do redis.call('SET', 'k' .. i, string.rep('.', 2000) .. i) end`;
+  node.connect().sendBytes(resp(['EVAL', script, '0', JSON.stringify('.'.repeat(2000))]));
   node.commitAll();
   disk.settle();
   return { node, disk, counts };
