@@ -161,7 +161,9 @@ test.each([
   const node = await alone();
   const keys = Array.from({ length: count }, (_, i) => `large${i}`);
   for (const key of keys) await node.ask('SET', key, key.padEnd(bytes, '.'));
-  await fill(node, 0, 3000);
+  // A large script makes room only by the keys that it has written.
+  const crowd = Array.from({ length: 3000 }, (_, i) => ['SETRANGE', `crowd${i}`, 16_000, '.']);
+  await node.withClient((client) => client.pipeline(crowd));
   const [fetched, blocking] = [await figure(node, 'fetched_reads'), await figure(node, 'blocking_reads')];
   const heads = await Promise.all(keys.map((key) => node.ask('GETRANGE', key, 0, key.length - 1)));
   expect(heads).toEqual(keys);
@@ -218,10 +220,16 @@ async function refusalOf(node: TestNode, script: string): Promise<string> {
   });
 }
 
+/** Fills the node to its ceiling. A large script that would pass it is undone, so small ones take the rest. */
+async function fillUp(node: TestNode): Promise<void> {
+  const small = `for i = 1, 100 do redis.call('SET', 'rest' .. ARGV[1] .. ':' .. i, string.rep('v', 4000)) end`;
+  for (const script of [FILL, small]) expect(await refusalOf(node, script)).toMatch(/^OOM /);
+}
+
 test("a full tier refuses writes by its disk's name, serves reads, and takes writes again with more room", async () => {
   const node = await alone('--tier-disk-max', '32mb');
   await until('the ceiling', async () => (await node.info('memory')).get('memory_ceiling_lowest') === String(41 * MiB));
-  expect(await refusalOf(node, FILL)).toMatch(/^OOM /);
+  await fillUp(node);
   await expect(node.ask('SET', 'more', 'v')).rejects.toThrow(/ OOM .* the tier's disk on node n1 .* more disk space/);
   expect(await figure(node, 'full')).toBe(1);
   await until('the warning', () => node.output.includes("the data have reached the ceiling of a tier's disk"));
@@ -237,7 +245,7 @@ test('a tier takes nothing of tier-disk-reserve, and grows once that is lowered'
   const node = await alone('--tier-disk-reserve', '100%');
   expect(await figure(node, 'capacity_bytes')).toBe(0);
   await until('the ceiling', async () => (await node.info('memory')).get('memory_ceiling_lowest') === String(16 * MiB));
-  expect(await refusalOf(node, FILL)).toMatch(/^OOM /);
+  await fillUp(node);
   await expect(node.ask('SET', 'more', 'v')).rejects.toThrow(/ OOM .* the tier's disk on node n1/);
   expect(await figure(node, 'file_bytes')).toBe(0);
   await node.ask('CONFIG', 'SET', 'tier-disk-reserve', '100mb');
