@@ -76,12 +76,20 @@ export function marginBytesOf(ceilingBytes: number, limitBytes: number): number 
   return Math.max(MARGIN_BYTES_MIN, Math.floor(tenth - heapBytes));
 }
 
+/** Resident sizes from which a process collects garbage early, and from which it spends more time on that. */
+export interface Crowding {
+  readonly crowdedBytes: number;
+  readonly pressedBytes: number;
+}
+
 /**
- * Returns the resident size from which a node collects garbage early; Infinity without a memory limit. Under a small
- * limit it always does: malloc keeps what dead buffers once took, and the data may need that memory later.
+ * Returns those sizes for a node; Infinity without a memory limit. Under a small limit it always collects early: malloc
+ * keeps what dead buffers once took, and the data may need that memory later.
  */
-export const crowdedBytesOf = (limitBytes: number): number =>
-  limitBytes < SMALL_LIMIT_BYTES ? 0 : limitBytes - UNDER_LOAD.snapshotterBytes - GARBAGE_BYTES;
+export function crowdingOf(limitBytes: number): Crowding {
+  const pressedBytes = limitBytes - UNDER_LOAD.snapshotterBytes - GARBAGE_BYTES;
+  return { crowdedBytes: limitBytes < SMALL_LIMIT_BYTES ? 0 : pressedBytes, pressedBytes };
+}
 
 const wholeMiB = (bytes: number): number => Math.max(0, Math.floor(bytes / MiB)) * MiB;
 

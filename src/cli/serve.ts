@@ -1,7 +1,7 @@
 // Runs `holdfast serve` and `start`: one node in this process. Loads the engine's code while the consensus thread opens the log.
 import { setFlagsFromString } from 'node:v8';
 import { OperationalError } from '../base/errors.ts';
-import { crowdedBytesOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
+import { crowdingOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import type { DataDirInit } from '../log/disk/data-dir.ts';
 import { identityIn } from '../node/cluster-layout.ts';
 import { nodeConfigFiles } from '../node/config-files.ts';
@@ -13,6 +13,7 @@ import { demandNoRecovery } from '../node/recovery-order.ts';
 import { demandMeantNodeStore } from '../node/store-spelling.ts';
 import { collectAbove } from '../platform/collect-garbage.ts';
 import { PinoLogger } from '../platform/logger.ts';
+import { releaseLargeBuffersAtOnce } from '../platform/malloc.ts';
 import { NodeClock } from '../platform/node-clock.ts';
 import { hasOwnStore, readConfig, type LoadedConfig } from '../server/config/config-file.ts';
 import { clientPortOf, usesTls, type ConfigValues } from '../server/config/directives.ts';
@@ -31,9 +32,10 @@ const V8_FLAGS = ['--no-parallel-scavenge', '--heap-growing-percent=200'];
 const V8_FLAGS_AMONG_PEERS = ['--heap-growing-percent=500'];
 /**
  * Under a small memory limit, the memory ceiling leaves no room for a heap that triples between two collections
- * (src/base/memory-needs.ts). The heap gets no hard limit, since V8 would end the process at it.
+ * (src/base/memory-needs.ts). The heap gets no hard limit, since V8 would end the process at it. Dead buffers are
+ * freed by the collection itself, since a helper thread may wait long for a processor.
  */
-const V8_FLAGS_SMALL_LIMIT = ['--heap-growing-percent=100'];
+const V8_FLAGS_SMALL_LIMIT = ['--heap-growing-percent=100', '--no-concurrent-array-buffer-sweeping'];
 /**
  * Flags for a witness. A small heap frees the buffers of passing entries early. Doing without the optimizing compilers
  * saves their memory, for some more of the little CPU time that such a member takes.
@@ -125,7 +127,8 @@ export async function serve(file: string | undefined, directives: readonly strin
   if (!isSecretGiven(loaded) && secret !== '') args.push(`--cluster-secret=${secret}`);
   const limitBytes = limitAtStartOf(loaded.values);
   for (const flag of v8FlagsOf(loaded.values, limitBytes)) setFlagsFromString(flag);
-  collectAbove(crowdedBytesOf(limitBytes));
+  if (limitBytes < SMALL_LIMIT_BYTES) releaseLargeBuffersAtOnce();
+  collectAbove(crowdingOf(limitBytes));
   // Check the files before starting anything that would have to be stopped again.
   const access = new Access(loaded.values, new NodeClock());
   const tls = await tlsOf(loaded.values);

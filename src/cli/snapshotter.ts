@@ -228,7 +228,7 @@ function fail(logger: Logger, thrown: unknown): never {
 function tuneCollector(values: ConfigValues): void {
   const isSmall = (memoryLimitOf(values, groupMemoryReader()()) || Infinity) < SMALL_LIMIT_BYTES;
   for (const flag of [...V8_FLAGS, ...(isSmall ? V8_FLAGS_SMALL_LIMIT : [])]) setFlagsFromString(flag);
-  if (isSmall) collectAbove(0);
+  if (isSmall) collectAbove({ crowdedBytes: 0, pressedBytes: Infinity });
 }
 
 function recordKeeperOf(

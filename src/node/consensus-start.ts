@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { ResourceLimits, Worker } from 'node:worker_threads';
 import { clusterSecretsOf } from '../base/cluster-secrets.ts';
 import { OperationalError } from '../base/errors.ts';
-import { crowdedBytesOf, memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
+import { crowdingOf, memoryLimitOf, SMALL_LIMIT_BYTES } from '../base/memory-needs.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { newPulse, startPulse } from '../platform/pulse.ts';
@@ -70,7 +70,7 @@ export class ConsensusThread {
       stallResolutionMs: values['stall-resolution-ms'],
       recordSecondsMax: values['record-seconds-max'],
       hangSecondsMax: values['disk-hang-seconds-max'],
-      crowdedBytes: crowdedBytesOf(limitAtStartOf(values)),
+      crowding: crowdingOf(limitAtStartOf(values)),
       enginePulse: newPulse(),
       cell: this.cell,
       link: consensus,

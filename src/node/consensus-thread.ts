@@ -5,6 +5,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
 import { errorText, OperationalError } from '../base/errors.ts';
 import type { LogBase } from '../base/log-base.ts';
+import type { Crowding } from '../base/memory-needs.ts';
 import { engineBase, fatalIndex } from '../log/consensus/poison-records.ts';
 import { openApplyMarks, type SharedMarks } from '../log/disk/apply-marks.ts';
 import type { PeerTls } from '../log/peers/peer-dial.ts';
@@ -26,8 +27,7 @@ export interface ConsensusThreadData extends ConsensusSettings, HangWatchSetting
   readonly stallResolutionMs: number;
   /** Processor time for one record; 0: no limit. */
   readonly recordSecondsMax: number;
-  /** Resident size of the process from which this thread collects garbage early. */
-  readonly crowdedBytes: number;
+  readonly crowding: Crowding;
   readonly cell: SharedArrayBuffer;
   readonly link: LinkEnd;
 }
@@ -61,7 +61,7 @@ function peerTls({ tls }: ConsensusThreadData): PeerTls | undefined {
 
 async function main(): Promise<void> {
   const data = workerData as ConsensusThreadData;
-  collectAbove(data.crowdedBytes);
+  collectAbove(data.crowding);
   const parent = must(parentPort, 'the consensus thread must run as a worker');
   const logger = new PinoLogger({ ...data.logger, thread: 'consensus' });
   const member = openMember(data, logger);

@@ -26,7 +26,7 @@ import { exchangeBoot } from '../log/disk/boot-file.ts';
 import { DataFiles } from '../log/disk/data-files.ts';
 import { LogKeys } from '../log/disk/log-keys.ts';
 import { PeerChunks } from '../log/peers/peer-chunks.ts';
-import { collectGarbage } from '../platform/collect-garbage.ts';
+import { collectGarbage, collectIfDue } from '../platform/collect-garbage.ts';
 import { groupMemoryReader } from '../platform/control-group.ts';
 import { discard } from '../platform/discard.ts';
 import { exitDespiteHungCalls } from '../platform/exit.ts';
@@ -350,7 +350,7 @@ export class Node {
       );
     });
     const hasShortSegments = limitAtStartOf(this.#loaded.values) < SMALL_LIMIT_BYTES;
-    const definition = { ...DEFINITION, tier, hasShortSegments };
+    const definition = { ...DEFINITION, tier, hasShortSegments, onMuchMade: collectIfDue };
     const machine = new Machine(definition, this.#machineReport(), this.#accessClockMs, { discard });
     machine.debugFault = debugRecordFault(this.#loaded.values['node-id']);
     return machine;

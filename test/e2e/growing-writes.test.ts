@@ -74,6 +74,18 @@ test('a transaction that makes 24 copies of its own large value is undone', asyn
   expect(await follower!.ask('DBSIZE')).toBe(0);
 });
 
+test('the working memory of one write in a script is freed before the next', async (context) => {
+  needs(context, 'procfs');
+  const cluster = await startCluster({ nodes: 1, directives: ['--memory-limit', String(LIMIT_BYTES)] });
+  const node = await cluster.leader();
+  await node.ask('SETRANGE', 'source', 17 * MiB, 'x');
+  const beforeBytes = statusBytes(node.running.pid, 'VmHWM');
+  const script = `for i = 1, 10 do redis.call('BITOP', 'NOT', KEYS[2], KEYS[1]) end`;
+  await node.ask('EVAL', script, 2, 'source', 'result');
+  // The last result, the next one and its copy, with room for the heap. Without the collections it is over 100 MiB.
+  expect(statusBytes(node.running.pid, 'VmHWM') - beforeBytes).toBeLessThan(5 * 17 * MiB);
+});
+
 test('40 SETBIT that make 5 MiB each stop at the first that passes maxmemory, as in Redis', async () => {
   const cluster = await startCluster({ directives: [...DIRECTIVES, '--maxmemory', '20mb'] });
   const [follower] = await cluster.followers();

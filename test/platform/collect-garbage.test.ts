@@ -1,6 +1,8 @@
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
-import { collectAbove, collectGarbage } from '../../src/platform/collect-garbage.ts';
+import { collectAbove, collectGarbage, collectIfDue } from '../../src/platform/collect-garbage.ts';
+
+const above = (crowdedBytes: number) => ({ crowdedBytes, pressedBytes: Infinity });
 
 afterEach(() => vi.useRealTimers());
 
@@ -10,7 +12,7 @@ test.each([
 ])('dead buffers %s the given resident size', async (_, residentBytes, isCollected) => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   collectGarbage();
-  onTestFinished(collectAbove(residentBytes));
+  onTestFinished(collectAbove(above(residentBytes)));
   vi.advanceTimersByTime(100);
   const held = [new ArrayBuffer(20 * MiB)];
   const buffer = new WeakRef(held[0]!);
@@ -27,7 +29,7 @@ test('young dead buffers are collected before they are worth a full collection',
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   collectGarbage();
   collectGarbage();
-  onTestFinished(collectAbove(0));
+  onTestFinished(collectAbove(above(0)));
   vi.advanceTimersByTime(100);
   const bufferBytes = (): number => process.memoryUsage().arrayBuffers;
   const before = bufferBytes();
@@ -41,7 +43,7 @@ test('young dead buffers are collected before they are worth a full collection',
 test('a process that is out of file descriptors, and so cannot read its resident size, goes on', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   collectGarbage();
-  onTestFinished(collectAbove(2 ** 50));
+  onTestFinished(collectAbove(above(2 ** 50)));
   vi.advanceTimersByTime(100);
   const rss = vi.spyOn(process.memoryUsage, 'rss').mockImplementation(() => {
     throw Object.assign(new Error('EMFILE: too many open files, uv_resident_set_memory'), { code: 'EMFILE' });

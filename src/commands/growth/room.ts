@@ -42,6 +42,8 @@ const ROUGH_SUM_BYTES_MAX = 64 * KiB;
 const WANTED_FACTOR = 1.5;
 /** Share of a grant that may be spent, or be too low, before the leader renews it. */
 export const RENEWED_SHARE = 1 / 4;
+/** Memory that writes make or borrow between two calls of `MachineDefinition.onMuchMade`. */
+const MUCH_BYTES = 4 * MiB;
 /** Limit of a count, far above any room. Bounds may be so high that their sum would not be exact. */
 const SPENT_BYTES_MAX = 2 ** 50;
 
@@ -183,6 +185,13 @@ export class Room implements MachinePart, State {
   #growthBytes = 0;
   #sentBytes = 0;
   readonly #gauge = new Gauge();
+  readonly #onMuchMade: () => void;
+  /** Growth and working memory of the writes since its last call. */
+  #passedBytes = 0;
+
+  constructor(onMuchMade: () => void) {
+    this.#onMuchMade = onMuchMade;
+  }
 
   get isLimited(): boolean {
     return this.accounts.length > 0;
@@ -257,6 +266,10 @@ export class Room implements MachinePart, State {
 
   /** Counts the write that was measured last. */
   spend(db: number): void {
+    if ((this.#passedBytes += this.#growthBytes + this.#gauge.workingBytes) >= MUCH_BYTES) {
+      this.#passedBytes = 0;
+      this.#onMuchMade();
+    }
     const { accounts } = this;
     for (let i = 0; i < accounts.length; i++) {
       const account = accounts[i]!;

@@ -109,6 +109,11 @@ export interface MachineDefinition {
   readonly tier?: Tier | undefined;
   /** See KeyspaceOptions. It changes no outcome either. */
   readonly hasShortSegments?: boolean;
+  /**
+   * Called between two writes whenever they have made or borrowed some MiB, since no timer can free their dead buffers
+   * while an entry is applied. It must not influence the state.
+   */
+  readonly onMuchMade?: () => void;
   /** See KeyspaceOptions. Outcomes depend on it, so all machines of a cluster have the same. */
   readonly versionBits?: number;
 }

@@ -110,7 +110,7 @@ export class Machine implements MachineHost {
   readonly clock = new RecordClock();
   readonly definitions = new Definitions(this.stamps);
   readonly pause: ClusterPause = new ClusterPause(this, () => this.waiters.recheckAll());
-  readonly room = new Room();
+  readonly room = new Room(() => this.definition.onMuchMade?.());
   readonly undo = new Undo(this.room);
   /** All state beside keyspace and settings: the parts above, then the features'. */
   readonly parts = new Registry<MachinePart>();
