@@ -42,6 +42,17 @@ export function keyFlagsOf(spec: CommandDeclaration, ordinal: number): readonly 
 export const keyFlagsIn = (spec: CommandDeclaration, args: Args, ordinal: number): readonly string[] =>
   spec.keyFlagsFrom?.(args, ordinal) ?? keyFlagsOf(spec, ordinal);
 
+/** Returns the positions of the keys that a command changes; with `flag`, only of those that have it. */
+export function targetsOf(spec: CommandDeclaration, args: Args, flag?: string): number[] {
+  const positions: number[] = [];
+  let ordinal = 0;
+  pushKeyPositions(spec, args, (position) => {
+    const flags = keyFlagsIn(spec, args, ordinal++);
+    if (!flags.includes('RO') && (flag === undefined || flags.includes(flag))) positions.push(position);
+  });
+  return positions;
+}
+
 export function keySpecCount(spec: CommandDeclaration): number {
   if (spec.keys.first === 0 && spec.keysFrom === undefined && spec.keysCountedAt === undefined) return 0;
   return 1 + (spec.keyFlags ?? []).filter((flag) => flag === NEXT_KEY).length;

@@ -16,6 +16,7 @@ import type { CommandDeclaration } from '../declaration.ts';
 import { type MachinePart, type PartSource, type SavedParts, sidecarError } from '../machine-part.ts';
 import { isRefusedForMemory } from '../memory-shortage.ts';
 import { Gauge, type Growth, type Scene } from './gauge.ts';
+import { KeySums } from './key-sums.ts';
 import { carriedBytes, elementsBytes, KEY_BYTES } from './sizes.ts';
 import { copyBytes } from './values.ts';
 
@@ -36,7 +37,7 @@ const WORKING_BYTES_FREE = 64 * MiB;
 const RARE_GROWTH_BYTES = 8 * KiB;
 /** Sum below which a script may use the overdraft's slack. */
 export const DRAINING_BYTES_MAX = 256 * KiB;
-/** Sum up to which a write's key counts as new, which saves a lookup. */
+/** Sum up to which the bounds are only added up, which saves an ordinary script all further lookups. */
 const ROUGH_SUM_BYTES_MAX = 64 * KiB;
 /** Factor by which a held sum asks for more, since its later writes are not known yet. */
 const WANTED_FACTOR = 1.5;
@@ -93,12 +94,13 @@ export type Verdict = 'run' | 'hold' | 'above-ceiling' | 'above-maxmemory';
 /**
  * Claim of a write in a script or transaction.
  * data: must fit below every limit.
- * overdraft: may pass them, since its script began by removing data, or has the flag `allow-oom`.
+ * ceiling: must fit below the ceiling only, since its script has the flag `allow-oom`.
+ * overdraft: may pass all limits, since its script began by removing data, or it is small and has that flag.
  */
-export type Claim = 'data' | 'overdraft';
+export type Claim = 'data' | 'ceiling' | 'overdraft';
 
 /** Fields of CommandContext by which a sum is judged. */
-interface Summed extends Pick<Scene, 'db' | 'keyspace'> {
+interface Summed extends Scene {
   readonly args: Args;
   readonly entryIndex: number;
   readonly hasRecordWritten: boolean;
@@ -122,44 +124,33 @@ function lacks({ scope, slackBytes }: Account, leftBytes: number, { neededBytes,
   return madeBytes > 0 && scope !== OVERDRAFT && leftBytes + (madeBytes < LARGE_GROWTH_BYTES ? slackBytes : 0) <= 0;
 }
 
+/** Returns what is left of an account's room; with `isSum`, what was left when the script or transaction began. */
+const leftIn = ({ roomBytes, spentBytes, spentBeforeBytes }: OpenAccount, isSum: boolean): number =>
+  roomBytes - (isSum ? spentBeforeBytes : spentBytes);
+
 /** Returns the share of an account that is spent. */
 export const wearOf = ({ roomBytes, slackBytes, spentBytes }: Account): number =>
   spentBytes / Math.max(roomBytes + slackBytes, LARGE_GROWTH_BYTES);
 
-interface State {
-  readonly grants: number;
-  readonly accounts: readonly Account[];
-  readonly answeredIndex: number;
-  readonly isSettled: boolean;
-  readonly wantedIndex: number;
-  readonly wantedBytes: number;
-  readonly answeredBytes: number;
+/** Account as the machine holds it. */
+interface OpenAccount extends Account {
+  /** No state: `spentBytes` when the running script or transaction began. */
+  spentBeforeBytes: number;
 }
 
-const EMPTY: State = {
-  grants: 0,
-  accounts: [],
-  answeredIndex: 0,
-  isSettled: false,
-  wantedIndex: 0,
-  wantedBytes: 0,
-  answeredBytes: 0,
-};
+const savedAccount = ({ scope, roomBytes, slackBytes, spentBytes }: Account): Account => ({
+  scope,
+  roomBytes,
+  slackBytes,
+  spentBytes,
+});
+const opened = (account: Account): OpenAccount => ({ ...savedAccount(account), spentBeforeBytes: 0 });
 
-const isAccount = (value: unknown): value is Account =>
-  isRecord(value) && ['scope', 'roomBytes', 'slackBytes', 'spentBytes'].every((name) => Number.isInteger(value[name]));
-
-const isState = (value: unknown): value is State =>
-  isRecord(value) &&
-  ['grants', 'answeredIndex', 'wantedIndex', 'wantedBytes', 'answeredBytes'].every((name) => isCount(value[name])) &&
-  typeof value['isSettled'] === 'boolean' &&
-  Array.isArray(value['accounts']) &&
-  value['accounts'].every(isAccount);
-
-export class Room implements MachinePart, State {
+/** Machine state of the room. Its fields are saved and digested in this order. */
+class State {
   /** Number of grants that were applied. */
   grants = 0;
-  accounts: readonly Account[] = [];
+  accounts: readonly OpenAccount[] = [];
   /** Writes that were held up to this entry have their grant, and may be logged again. */
   answeredIndex = 0;
   /** False if the leader was still making room at the last grant, which then refuses nothing. */
@@ -170,16 +161,41 @@ export class Room implements MachinePart, State {
   wantedBytes = 0;
   /** Last large `wantedBytes` for which the leader has made what room it could. */
   answeredBytes = 0;
+}
 
-  // The other fields are no state: they last for one record at most.
+type Saved = Omit<State, 'accounts'> & { readonly accounts: readonly Account[] };
+
+const EMPTY: Saved = new State();
+const FIELDS = Object.keys(EMPTY) as ReadonlyArray<keyof State>;
+
+/** Returns only the fields of the state. */
+const savedOf = (state: Saved): Saved => ({
+  ...(Object.fromEntries(FIELDS.map((name) => [name, state[name]])) as Saved),
+  accounts: state.accounts.map(savedAccount),
+});
+
+const isAccount = (value: unknown): value is Account =>
+  isRecord(value) && ['scope', 'roomBytes', 'slackBytes', 'spentBytes'].every((name) => Number.isInteger(value[name]));
+
+function isLike(value: unknown, model: Saved[keyof Saved]): boolean {
+  if (Array.isArray(model)) return Array.isArray(value) && value.every(isAccount);
+  return typeof model === 'number' ? isCount(value) : typeof value === typeof model;
+}
+
+const isSaved = (value: unknown): value is Saved =>
+  isRecord(value) && FIELDS.every((name) => isLike(value[name], EMPTY[name]));
+
+export class Room extends State implements MachinePart {
+  // These fields are no state: they last for one record at most.
   /** True while a client's command runs outside a transaction, and so may be held. */
   mayHold = false;
   isRetry = false;
   /** Set once the record is held or refused as a whole. */
   stop: Exclude<Verdict, 'run'> | undefined;
-  /** Memory that the running script or transaction has needed so far, and each account's count when it began. */
+  /** Memory that the running script or transaction has needed so far. */
   #sumBytes = 0;
-  readonly #spentBefore: number[] = [];
+  /** Set once that sum has been so high that its writes are followed key by key. */
+  #keySums: KeySums | undefined;
   /** Demand of the write that was measured last. */
   readonly #demand: WriteDemand = { neededBytes: 0, madeBytes: 0, rareBytes: 0 };
   #growthBytes = 0;
@@ -201,7 +217,7 @@ export class Room implements MachinePart, State {
     return this.wantedIndex > this.answeredIndex;
   }
 
-  accountOf(scope: number): Account | undefined {
+  accountOf(scope: number): OpenAccount | undefined {
     const { accounts } = this;
     for (let i = 0; i < accounts.length; i++) if (accounts[i]!.scope === scope) return accounts[i];
     return undefined;
@@ -220,9 +236,9 @@ export class Room implements MachinePart, State {
   grant({ basis, answeredIndex, accounts }: Grant): void {
     if (basis !== this.grants) return;
     this.grants++;
-    this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => {
-      const formerBytes = this.accountOf(scope)?.spentBytes ?? spentBytes;
-      return { scope, roomBytes, slackBytes, spentBytes: formerBytes - spentBytes };
+    this.accounts = accounts.map((account) => {
+      const formerBytes = this.accountOf(account.scope)?.spentBytes ?? account.spentBytes;
+      return opened({ ...account, spentBytes: formerBytes - account.spentBytes });
     });
     this.isSettled = answeredIndex !== 0;
     this.answeredIndex = Math.max(this.answeredIndex, answeredIndex);
@@ -234,7 +250,7 @@ export class Room implements MachinePart, State {
   beginRecord(isRetry: boolean): void {
     this.isRetry = isRetry;
     this.mayHold = false;
-    this.stop = undefined;
+    this.stop = this.#keySums = undefined;
   }
 
   /** Measures a write that is about to run. With `isCarried`, its arguments stand in the record. Reuses its result. */
@@ -285,7 +301,7 @@ export class Room implements MachinePart, State {
     let verdict: Verdict = 'run';
     for (let i = 0; i < accounts.length; i++) {
       const account = accounts[i]!;
-      if (!covers(account, db) || !lacks(account, this.#leftBytes(i, isSum), demand)) continue;
+      if (!covers(account, db) || !lacks(account, leftIn(account, isSum), demand)) continue;
       if (this.#mayRefuse && lacks(account, account.roomBytes, demand))
         return account.scope === CEILING ? 'above-ceiling' : 'above-maxmemory';
       verdict = 'hold';
@@ -295,11 +311,11 @@ export class Room implements MachinePart, State {
 
   /** Judges a demand that may pass the ceiling. */
   judgeOverdraft(neededBytes: number, usesSlack: boolean, isSum = false): Verdict {
-    const i = this.accounts.findIndex(({ scope }) => scope === OVERDRAFT);
-    if (i < 0) return 'run';
-    const { roomBytes, slackBytes } = this.accounts[i]!;
+    const account = this.accountOf(OVERDRAFT);
+    if (account === undefined) return 'run';
+    const { roomBytes, slackBytes } = account;
     const bytes = neededBytes - (usesSlack ? slackBytes : 0);
-    if (bytes <= this.#leftBytes(i, isSum)) return 'run';
+    if (bytes <= leftIn(account, isSum)) return 'run';
     return this.#mayRefuse && bytes > roomBytes ? 'above-ceiling' : 'hold';
   }
 
@@ -307,39 +323,41 @@ export class Room implements MachinePart, State {
     return this.isRetry && this.isSettled;
   }
 
-  #leftBytes(i: number, isSum: boolean): number {
-    const { roomBytes, spentBytes } = this.accounts[i]!;
-    return roomBytes - (isSum ? this.#spentBefore[i]! : spentBytes);
-  }
-
   // --- Scripts and transactions
 
   beginSum(): void {
     const { accounts } = this;
     this.#sumBytes = 0;
-    for (let i = 0; i < accounts.length; i++) this.#spentBefore[i] = accounts[i]!.spentBytes;
+    this.#keySums = undefined;
+    for (let i = 0; i < accounts.length; i++) accounts[i]!.spentBeforeBytes = accounts[i]!.spentBytes;
   }
 
   /** Takes back what was spent since `beginSum`. */
   refundSum(): void {
-    for (const [i, account] of this.accounts.entries()) account.spentBytes = this.#spentBefore[i]!;
+    for (const account of this.accounts) account.spentBytes = account.spentBeforeBytes;
   }
 
   /** Adds a write to the sum, unless that stops the record. The caller then spends its growth. */
   addToSum(context: Summed, spec: CommandDeclaration, demand: WriteDemand, claim: Claim): Verdict {
     const isCounted = isJudged(spec, demand);
     let bytes = isCounted ? demand.neededBytes - demand.rareBytes : 0;
-    // Every bound includes a new key, so a long loop over a few keys would be refused.
-    if (isCounted && this.#sumBytes >= ROUGH_SUM_BYTES_MAX)
-      bytes = Math.max(0, bytes - existingKeyBytes(context, spec));
+    if (this.#sumBytes + bytes >= ROUGH_SUM_BYTES_MAX) this.#keySums ??= new KeySums();
+    if (this.#keySums !== undefined) {
+      this.#sumBytes -= this.#keySums.recount(context);
+      // Every bound includes a new key.
+      if (isCounted) bytes = Math.max(0, bytes - existingKeyBytes(context, spec));
+    }
     // The journal's copies are working memory.
     const priceBytes = context.keyspace.journal.priceBytes + (spec.copies?.(context, context.args) ?? 0);
     const copiedBytes = Math.max(0, priceBytes - WORKING_BYTES_FREE);
-    if (!isCounted && copiedBytes === 0) return 'run';
-    const next = { neededBytes: bytes + copiedBytes, madeBytes: demand.madeBytes };
-    const verdict = this.judgeRest(context, next, isRefusedForMemory(spec, false) ? claim : 'overdraft');
-    if (verdict === 'run') this.#sumBytes += bytes;
-    return verdict;
+    if (isCounted || copiedBytes > 0) {
+      const next = { neededBytes: bytes + copiedBytes, madeBytes: claim === 'ceiling' ? 0 : demand.madeBytes };
+      const verdict = this.judgeRest(context, next, isRefusedForMemory(spec, false) ? claim : 'overdraft');
+      if (verdict !== 'run') return verdict;
+    }
+    this.#sumBytes += bytes;
+    this.#keySums?.add(context, spec, context.args, bytes);
+    return 'run';
   }
 
   /** Judges the sum so far together with a further demand, and stops the record if they do not fit. */
@@ -347,17 +365,17 @@ export class Room implements MachinePart, State {
     const neededBytes = this.#sumBytes + next.neededBytes;
     let verdict = this.#judgeSum(context, { neededBytes, madeBytes: next.madeBytes }, claim);
     if (verdict === 'run') return verdict;
-    const isLong = this.#sumBytes > 0 && context.undo?.hasFinalWrites !== true;
+    const mayGrow = this.#sumBytes > 0 && context.undo?.hasFinalWrites !== true;
     // The leader has evicted only for the writes up to the last stop, and may be able to make more room.
-    if (isLong && verdict === 'above-ceiling' && neededBytes >= LARGE_GROWTH_BYTES && neededBytes > this.answeredBytes)
+    if (mayGrow && verdict === 'above-ceiling' && neededBytes >= LARGE_GROWTH_BYTES && neededBytes > this.answeredBytes)
       verdict = 'hold';
-    this.stopRecord(verdict, context.entryIndex, isLong ? Math.ceil(WANTED_FACTOR * neededBytes) : neededBytes);
+    this.stopRecord(verdict, context.entryIndex, mayGrow ? Math.ceil(WANTED_FACTOR * neededBytes) : neededBytes);
     return verdict;
   }
 
   #judgeSum({ db, hasRecordWritten, undo }: Summed, sum: Demand, claim: Claim): Verdict {
     const isFinal = undo?.hasFinalWrites === true;
-    if (claim === 'data' && !isFinal) return this.judge(sum, db.number, true);
+    if (claim !== 'overdraft' && !isFinal) return this.judge(sum, db.number, true);
     const usesSlack = hasRecordWritten && sum.neededBytes < DRAINING_BYTES_MAX;
     const verdict = this.judgeOverdraft(sum.neededBytes, usesSlack, true);
     if (!isFinal || verdict !== 'hold') return verdict;
@@ -367,9 +385,9 @@ export class Room implements MachinePart, State {
 
   /** Holds a record that is about to make its writes final, unless the room is well known. Returns false if it does. */
   admitsFinal({ entryIndex }: Summed): boolean {
-    const i = this.accounts.findIndex(({ scope }) => scope === OVERDRAFT);
-    if (i < 0 || this.isRetry) return true;
-    if (wearOf({ ...this.accounts[i]!, spentBytes: this.#spentBefore[i]! }) <= RENEWED_SHARE) return true;
+    const account = this.accountOf(OVERDRAFT);
+    if (account === undefined || this.isRetry) return true;
+    if (wearOf({ ...account, spentBytes: account.spentBeforeBytes }) <= RENEWED_SHARE) return true;
     this.stopRecord('hold', entryIndex, 0);
     return false;
   }
@@ -397,22 +415,16 @@ export class Room implements MachinePart, State {
 
   // --- MachinePart
 
-  get #state(): State {
-    const { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes } = this;
-    const accounts = this.accounts.map((account) => ({ ...account }));
-    return { grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes };
-  }
-
   get digestText(): string {
-    return this.grants === 0 ? '' : `room=${JSON.stringify(this.#state)};`;
+    return this.grants === 0 ? '' : `room=${JSON.stringify(savedOf(this))};`;
   }
 
   save(): SavedParts {
-    return { fields: this.grants === 0 ? {} : { room: this.#state } };
+    return { fields: this.grants === 0 ? {} : { room: savedOf(this) } };
   }
 
   load({ fields: { room = EMPTY } }: PartSource): void {
-    if (!isState(room)) throw sidecarError('its count of free memory is damaged');
+    if (!isSaved(room)) throw sidecarError('its count of free memory is damaged');
     this.#take(room);
   }
 
@@ -421,13 +433,7 @@ export class Room implements MachinePart, State {
     this.#take(EMPTY);
   }
 
-  #take({ grants, accounts, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes }: State): void {
-    Object.assign(this, { grants, answeredIndex, isSettled, wantedIndex, wantedBytes, answeredBytes });
-    this.accounts = accounts.map(({ scope, roomBytes, slackBytes, spentBytes }) => ({
-      scope,
-      roomBytes,
-      slackBytes,
-      spentBytes,
-    }));
+  #take(saved: Saved): void {
+    Object.assign(this, savedOf(saved), { accounts: saved.accounts.map(opened) });
   }
 }

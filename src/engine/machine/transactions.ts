@@ -12,7 +12,7 @@ import type { CommandContext } from '../../commands/context.ts';
 import { Errors } from '../../commands/errors.ts';
 import type { Demand, Room } from '../../commands/growth/room.ts';
 import { CANNOT_BE_UNDONE, notAtomicError } from '../../commands/holdfast/atomic.ts';
-import { keyFlagsIn, pushKeyPositions } from '../../commands/key-positions.ts';
+import { targetsOf } from '../../commands/key-positions.ts';
 import { isRefusedForMemory } from '../../commands/memory-shortage.ts';
 import type { CommandSpec } from '../../commands/spec.ts';
 import type { CommandTable } from '../../commands/table.ts';
@@ -44,17 +44,6 @@ type Mode = 'exec' | 'step' | 'freeing-step';
 
 /** Runs the command in the machine's arguments. Reads and session commands run only if `sink` is given. */
 type RunCommand = (context: CommandContext, sink: ApplySink | undefined) => void;
-
-/** Returns the positions of the keys that a command changes; with `flag`, only of those that have it. */
-function targetsOf(spec: CommandSpec, args: Args, flag?: string): number[] {
-  const positions: number[] = [];
-  let ordinal = 0;
-  pushKeyPositions(spec, args, (position) => {
-    const flags = keyFlagsIn(spec, args, ordinal++);
-    if (!flags.includes('RO') && (flag === undefined || flags.includes(flag))) positions.push(position);
-  });
-  return positions;
-}
 
 function assertAllTaken({ entryIndex }: CommandContext, { end }: RecordView, at: number): void {
   assert(at === end, () => `an EXEC in entry ${entryIndex} has bytes after its commands`);
