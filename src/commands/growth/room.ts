@@ -206,6 +206,7 @@ export class Room extends State implements MachinePart {
   #passedBytes = 0;
 
   constructor(onMuchMade: () => void) {
+    super();
     this.#onMuchMade = onMuchMade;
   }
 
