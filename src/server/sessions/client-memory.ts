@@ -47,6 +47,8 @@ export const OUTPUT_ALLOWANCE_BYTES = 16 * MiB;
 export const STUCK_MS = 3000;
 /** Time without progress after which a client is closed that cannot be read until it reads, and still sends. */
 export const DEADLOCK_MS = 60_000;
+/** Time in such a deadlock after which the process gives back its unused memory, so that a loan can grow. */
+const RELEASE_MS = 500;
 /** Input in the kernel from which its client may be stuck in sending. A Unix socket is full after 278 short writes. */
 const SENDING_BYTES_MIN = KiB;
 /** Input that counts as progress. Single bytes must not keep a reservation. */
@@ -85,6 +87,8 @@ interface Progress {
   hadToRead: boolean;
   /** True if the client had unread replies at the last cron, and may be unable to read before it has sent more. */
   isSending: boolean;
+  /** True once the process has given its unused memory back for this wait of the client. */
+  hasReleased: boolean;
 }
 
 export class ClientMemory {
@@ -206,6 +210,7 @@ export class ClientMemory {
       idleMs: 0,
       hadToRead: false,
       isSending: false,
+      hasReleased: false,
     });
   }
 
@@ -323,11 +328,20 @@ export class ClientMemory {
     progress.idleMs = hasRead || hasSent || isExcused ? 0 : progress.idleMs + tickMs;
     const isDeadlocked = progress.isSending && (session.waitsForReader || this.#awaitsTurn(session));
     if (isDeadlocked && progress.idleMs >= DEADLOCK_MS && !session.noEvict) return this.#close(session, 'deadlock');
+    if (progress.idleMs === 0) progress.hasReleased = false;
+    else if (isDeadlocked && readsLate(session)) this.#releaseForLoan(progress);
     const { hadToRead } = progress;
     progress.hadToRead = session.waitsForReader && !session.closing && !this.closesForOutput(session);
     if (!progress.hadToRead || !hadToRead || hasRead || !progress.isSending) return;
     progress.hadToRead = false;
     session.allowOutput(Math.min(2 * session.outputAllowance, Math.max(this.roomBytes, 2 * OUTPUT_ALLOWANCE_BYTES)));
+  }
+
+  /** Gives back, once for each wait of a late reader, what malloc and the heaps keep unused: some tens of MiB. */
+  #releaseForLoan(progress: Progress): void {
+    if (progress.hasReleased || progress.idleMs < RELEASE_MS || this.#lateReaders !== 1) return;
+    progress.hasReleased = true;
+    if (this.#resident.spareBytes < SPARE_BYTES_FOR_REPLIES) this.#server.options.processMemory?.release();
   }
 
   /** A blocked client waits by its own choice, perhaps forever. */

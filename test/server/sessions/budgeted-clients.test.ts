@@ -302,6 +302,25 @@ describe('a client that sends a whole pipeline before it reads', () => {
     expect(node.server.clientMemory.budget.loanBytes).toBe(0);
   });
 
+  test.for([
+    ['finishes in the memory that the process has kept unused', 30 * MiB, false],
+    ['has that memory given back once for each wait, and is closed if it is too little', 0, true],
+  ] as const)('%s', ([, unusedBytes, isClosed]) => {
+    let keptBytes = unusedBytes;
+    const release = vi.fn(() => void (keptBytes = 0));
+    let residentBytes = (): number => 100 * MiB;
+    ManualNode.serverOptions = { processMemory: { residentBytes: () => residentBytes(), release } };
+    const node = ManualNode.leader(...LIMIT);
+    const { ceiling, clientMemory } = node.server;
+    const baseBytes = ceiling.processBytesMax - (isClosed ? 63 : 93) * MiB;
+    residentBytes = () => baseBytes + keptBytes + clientMemory.budget.outputBytes;
+    const sender = new Sender(node, ...times(160, ['ECHO', text(200 * KiB)]));
+    sender.socket.reads = false;
+    pass(node, [sender], isClosed ? DEADLOCK_MS + 2 * STUCK_MS : 2 * STUCK_MS);
+    expect([sender.socket.closing, sender.unsentBytes > 0]).toEqual([isClosed, isClosed]);
+    expect(release).toHaveBeenCalledOnce();
+  });
+
   test('finishes in the memory of another one, if both do not fit together', () => {
     const node = ManualNode.leader(...LIMIT);
     const senders = [pipeline(node, 12 * MiB), pipeline(node, 12 * MiB)];
