@@ -465,6 +465,7 @@ export interface ServerApi {
   readonly alerts: AlertsApi;
   readonly clients: ClientsApi;
   readonly config: ConfigApi;
+  readonly readMemory: { readonly hasFree: (bytes: number) => boolean };
   readonly debug: DebugApi;
   readonly group: GroupApi;
   readonly divergence: DivergenceApi;

@@ -19,7 +19,7 @@ import type { Users } from './acl/users.ts';
 import type { PublicationKind, ServerApi, SessionApi } from './api.ts';
 import { NO_SLOT } from './cluster/slots.ts';
 import { WorkBudget } from './common/work-budget.ts';
-import type { HasFree } from './common/working-memory.ts';
+import type { WorkingLimit } from './common/working-memory.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Effects } from './effects/effects.ts';
 import type { Room } from './growth/room.ts';
@@ -189,8 +189,8 @@ export class CommandContext {
   visitedSteps = 0;
   /** Work that the record has left, for commands that count theirs. */
   work = new WorkBudget();
-  /** read: asks the node for working memory. Undefined in apply and in scripts, whose outcomes all nodes must share. */
-  hasFree: HasFree | undefined = undefined;
+  /** Limit of a read's working memory. Undefined for a write, which is judged by its growth. */
+  workingLimit: WorkingLimit = undefined;
   /** The command comes from a client and not from a transaction. */
   mayWait = false;
   /** apply: set by a command that waits. */

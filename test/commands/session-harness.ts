@@ -227,6 +227,7 @@ const THREE: RaftStatus = {
 };
 
 export class FakeServer implements ServerApi {
+  readonly readMemory = { hasFree: (): boolean => true };
   readonly version = '0.1.0';
   readonly runId = 'a'.repeat(40);
   readonly startedAtMs = 0;

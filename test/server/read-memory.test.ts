@@ -14,9 +14,10 @@ const times = <Item>(count: number, make: (i: number) => Item): Item[] =>
   Array.from({ length: count }, (_, i) => make(i));
 
 /** Returns a client of a node that has run these commands, and the sizes that the node's process then reports. */
-function nodeAfter(commands: readonly Command[], directives = LIMIT) {
+function nodeAfter(commands: readonly Command[], directives = LIMIT, options: { heapBytes?: number } = {}) {
   const process = { usedBytes: 100 * MiB, garbageBytes: 0 };
   ManualNode.serverOptions = {
+    ...options,
     processMemory: {
       residentBytes: () => process.usedBytes + process.garbageBytes,
       release: () => void (process.garbageBytes = 0),
@@ -102,6 +103,52 @@ test('the reply of a large read gets only the memory that its work has left', ()
   process.usedBytes = asker.node.server.ceiling.processBytesMax - 48 * MiB;
   const reply = asker.ask('SORT s ALPHA');
   expect(Array.isArray(reply) ? 'a result' : reply).toEqual(errorWith('a reply is longer than'));
+});
+
+describe('a large read at apply', () => {
+  const SHARED_REFUSAL = errorWith('needs more than the 32 MiB that every member can spare');
+  const READS = [['SUNION', 's'], ['ZUNION', 1, 's'], ['DUMP', 's'], SORT, ['JSON.MGET', ...times(20, () => 'j'), '$']];
+  const SCRIPT = "redis.call('INCR', 'n') redis.pcall(unpack(ARGV)) return 1";
+
+  /** Returns the reply of `exec` to an INCR and the read. A failure must not print a reply of many megabytes. */
+  function transact(asker: Asker, read: Command, ...exec: Command): unknown {
+    for (const command of [['MULTI'], ['INCR', 'n'], read]) asker.ask(...command);
+    const reply = asker.ask(...exec);
+    if (!Array.isArray(reply)) return reply;
+    return reply.map((each) => (Array.isArray(each) || typeof each === 'string' ? 'a result' : each));
+  }
+
+  test('asks its node in a transaction that writes, whose writes stay', () => {
+    const { asker, process } = nodeAfter([...SET, ...DOCUMENT]);
+    process.usedBytes = 500 * MiB;
+    for (const [i, read] of READS.entries())
+      expect(transact(asker, read, 'EXEC'), String(read[0])).toEqual([i + 1, REFUSAL]);
+    expect(transact(asker, ['SUNIONSTORE', 'copy', 's'], 'EXEC')).toEqual([READS.length + 1, 36]);
+    process.usedBytes = 100 * MiB;
+    expect(transact(asker, SORT, 'EXEC')).toEqual([READS.length + 2, 'a result']);
+  });
+
+  test('has a fixed limit where every node runs it, whatever this node has free', () => {
+    // The members can spare half of that heap.
+    const { asker } = nodeAfter([...SET, ...DOCUMENT, ['SET', 'v', long(0)]], LIMIT, { heapBytes: 128 * MiB });
+    const { ceiling, engine } = asker.node.server;
+    asker.node.clock.pass(2000);
+    asker.node.commitAll();
+    expect(engine.machine.settings['script-bytes-ceiling']).toBe(64 * MiB);
+    const { heldBytes } = ceiling;
+    const once = (name: unknown): Command => ['HOLDFAST', 'ONCE', `${engine.machine.timeMs}-${String(name)}`, 'EXEC'];
+    for (const [i, read] of READS.entries()) {
+      const name = String(read[0]);
+      expect(asker.ask('EVAL', SCRIPT, 0, ...read), name).toEqual(SHARED_REFUSAL);
+      expect(transact(asker, read, 'HOLDFAST', 'ATOMIC', 'EXEC'), name).toEqual(SHARED_REFUSAL);
+      expect(transact(asker, read, ...once(name)), name).toEqual([i + 1, SHARED_REFUSAL]);
+    }
+    expect(ceiling.heldBytes).toBeLessThan(heldBytes + MiB);
+    expect(asker.ask('EVAL', SCRIPT, 0, 'MGET', ...times(33, () => 'v'))).toEqual(SHARED_REFUSAL);
+    expect(asker.ask('GET n')).toBe(String(READS.length));
+    expect(asker.ask('EVAL', SCRIPT, 0, 'MGET', ...times(31, () => 'v'))).toBe(1);
+    expect(asker.ask('EVAL', "return redis.call('SUNIONSTORE', 'copy', 's')", 0)).toBe(36);
+  });
 });
 
 describe('cursors', () => {

@@ -29,7 +29,7 @@ const RESTORE_STEPS = 4000;
 function handleDump(context: CommandContext): void {
   const key = context.lookupRead(1);
   if (key === 0) return context.reply.null();
-  const working = new WorkingMemory(context.hasFree);
+  const working = new WorkingMemory(context.workingLimit);
   const payload = context.old.dumpIsStoredForm
     ? payloadOf(context.keyspace, key, 'stored', working)
     : payloadForAnyServer(context.keyspace, key, 'portable', working);

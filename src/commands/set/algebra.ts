@@ -40,11 +40,11 @@ function has(context: CommandContext, set: Handle, bytes: Uint8Array, start: num
 
 /** Returns a function that adds members to the draft. */
 function addingTo(context: CommandContext, draft: SetDraft): Visit {
-  const working = new WorkingMemory(context.hasFree);
+  const working = new WorkingMemory(context.workingLimit);
+  let takenBytes = 0;
   return (bytes, start, end) => {
     context.visit(changeSteps(end - start));
-    draft.add(bytes, start, end);
-    working.need(draft.usedBytes);
+    if (draft.add(bytes, start, end)) working.need((takenBytes += end - start + SET_MEMBER_BYTES));
   };
 }
 

@@ -37,16 +37,12 @@ export class SetDraft {
     this.isOfIntegers = true;
   }
 
-  /** Memory that the members take so far. */
-  get usedBytes(): number {
-    return this.#internals.memory.usedBytes - this.#usedBefore;
-  }
-
-  /** Ignores a member that the set has. */
-  add(member: Uint8Array, start: number, end: number): void {
-    this.#internals.fields.set(this.#words, this.#root, member, start, end, NOTHING, 0, 0);
+  /** Returns false for a member that the set has. */
+  add(member: Uint8Array, start: number, end: number): boolean {
+    const isNew = this.#internals.fields.set(this.#words, this.#root, member, start, end, NOTHING, 0, 0);
     if (end - start > this.longestBytes) this.longestBytes = end - start;
     this.isOfIntegers &&= this.#int.parse(member, start, end);
+    return isNew;
   }
 
   /** Ignores a member that the set lacks. */
@@ -58,7 +54,8 @@ export class SetDraft {
 
   /** Makes the set readable by its handle. */
   finish(): void {
-    this.#internals.records.addRootBytes(this.handle, this.usedBytes);
+    const { records, memory } = this.#internals;
+    records.addRootBytes(this.handle, memory.usedBytes - this.#usedBefore);
   }
 
   /** Makes the draft the value of its key, which must be missing. */

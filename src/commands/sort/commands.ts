@@ -129,7 +129,7 @@ function walk(
 
 /** Copies the elements that `walk` visits. */
 function gather(context: KeyReader, key: Handle, from: number, to: number, isBackwards: boolean): Texts {
-  const texts = new Texts(to - from, context.hasFree);
+  const texts = new Texts(to - from, context.workingLimit);
   walk(context.keyspace, key, from, to, isBackwards, ({ bytes, start, end }) => {
     context.visit(Steps.lookup + (end - start) * Steps.copiedByte);
     texts.add(bytes, start, end);
@@ -199,7 +199,7 @@ function firstEquals(elements: Texts): Uint32Array {
 /** Sorts by text. Elements without one come first. */
 function byText(context: CommandContext, elements: Texts, by: Pattern | undefined, sign: number): Uint32Array {
   if (by === undefined) return sorted(context, elements, (a, b) => sign * elements.compare(a, b));
-  const texts = new Texts(elements.count, context.hasFree);
+  const texts = new Texts(elements.count, context.workingLimit);
   const isThere = new Uint8Array(elements.count);
   let firsts: Uint32Array | undefined;
   for (let i = 0; i < elements.count; i++) {
@@ -311,7 +311,7 @@ const TEXTS_FACTOR = 3;
 const readerOf = (gauge: Gauge): KeyReader => ({
   keyspace: gauge.keyspace,
   isInScript: false,
-  hasFree: undefined,
+  workingLimit: undefined,
   lookupReadOf: (bytes, start, end) => gauge.findNamed(bytes, start, end),
   hasRunOut: () => false,
   visit: () => undefined,

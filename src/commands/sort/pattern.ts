@@ -15,7 +15,7 @@ const CLOSE = 0x7d;
 /** Part of CommandContext by which a pattern finds its values. */
 export type KeyReader = Pick<
   CommandContext,
-  'keyspace' | 'isInScript' | 'hasFree' | 'lookupReadOf' | 'hasRunOut' | 'visit'
+  'keyspace' | 'isInScript' | 'workingLimit' | 'lookupReadOf' | 'hasRunOut' | 'visit'
 >;
 
 export class Pattern {

@@ -3,7 +3,7 @@
 import { copyBytes } from '../../base/bytes.ts';
 import { KiB, MiB } from '../../base/limits.ts';
 import type { ByteSpan } from '../../store/keyspace/types.ts';
-import { type HasFree, WorkingMemory } from '../common/working-memory.ts';
+import { type WorkingLimit, WorkingMemory } from '../common/working-memory.ts';
 
 const FIRST_COUNT = 256;
 const FIRST_PIECE_BYTES = 4 * KiB;
@@ -31,9 +31,9 @@ export class Texts {
   #used = 0;
   readonly #span: ByteSpan = { bytes: this.#pieces[0]!, start: 0, end: 0 };
 
-  /** With `hasFree`, this and `add` throw ReadTooLarge unless the node has the memory to hold and sort the texts. */
-  constructor(expectedCount = FIRST_COUNT, hasFree?: HasFree) {
-    this.#working = new WorkingMemory(hasFree);
+  /** With `limit`, this and `add` throw ReadTooLarge unless there is memory to hold and sort the texts. */
+  constructor(expectedCount = FIRST_COUNT, limit?: WorkingLimit) {
+    this.#working = new WorkingMemory(limit);
     this.#sortingBytes = expectedCount * SORTING_BYTES;
     this.#working.need(0, expectedCount * PLACE_BYTES + this.#sortingBytes);
     this.#places = new Uint32Array(Math.max(1, expectedCount) * FIELDS);

@@ -243,7 +243,7 @@ function handle(context: CommandContext, form: Form): void {
       draft.drop();
     }
   }
-  draft.begin(db, args.bytes, 0, 0, context.hasFree);
+  draft.begin(db, args.bytes, 0, 0, context.workingLimit);
   try {
     fill(context, form, sources, query, Infinity);
     const { view } = zsetsOf(keyspace);

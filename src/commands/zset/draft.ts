@@ -11,7 +11,8 @@
 import type { Database } from '../../store/keyspace/database.ts';
 import type { KeyspaceContext } from '../../store/keyspace/keyspace-context.ts';
 import { Encoding, type Handle, ValueType } from '../../store/keyspace/types.ts';
-import { type HasFree, WorkingMemory } from '../common/working-memory.ts';
+import { type WorkingLimit, WorkingMemory } from '../common/working-memory.ts';
+import { ZSET_MEMBER_BYTES } from '../growth/sizes.ts';
 import { ZsetTree } from './tree.ts';
 
 const NO_WORDS = new Uint32Array(0);
@@ -28,6 +29,7 @@ export class ZsetDraft {
   /** Used memory at the start; -1: finished. */
   #usedBefore = -1;
   #working = new WorkingMemory(undefined);
+  #workingBytes = 0;
   /** Longest member. */
   bytesMax = 0;
   size = 0;
@@ -37,8 +39,8 @@ export class ZsetDraft {
     this.#form = new ZsetTree(internals.memory, internals.hasher);
   }
 
-  /** Starts an empty set, with its future key. With `hasFree`, `add` and `put` may throw ReadTooLarge. */
-  begin(db: Database, key: Uint8Array, keyStart: number, keyEnd: number, hasFree?: HasFree): void {
+  /** Starts an empty set, with its future key. With `limit`, `add` and `put` may throw ReadTooLarge. */
+  begin(db: Database, key: Uint8Array, keyStart: number, keyEnd: number, limit?: WorkingLimit): void {
     const { records, memory } = this.#internals;
     this.#db = db;
     this.#handle = db.draft(key, keyStart, keyEnd, ValueType.zset, Encoding.skiplist);
@@ -46,7 +48,8 @@ export class ZsetDraft {
     this.#root = records.rootAt(this.#handle);
     this.#form.open(this.#words, this.#root);
     this.#usedBefore = memory.usedBytes;
-    this.#working = new WorkingMemory(hasFree);
+    this.#working = new WorkingMemory(limit);
+    this.#workingBytes = 0;
     this.size = 0;
     this.bytesMax = 0;
   }
@@ -112,6 +115,7 @@ export class ZsetDraft {
   #count(bytes: number, comingBytes: number): void {
     this.size++;
     if (bytes > this.bytesMax) this.bytesMax = bytes;
-    this.#working.need(this.#internals.memory.usedBytes - this.#usedBefore, comingBytes);
+    this.#workingBytes += bytes + ZSET_MEMBER_BYTES;
+    this.#working.need(this.#workingBytes, comingBytes);
   }
 }

@@ -26,6 +26,7 @@ import {
 } from '../../base/replicated-settings.ts';
 import { denialIn } from '../../commands/acl/denials.ts';
 import { Users } from '../../commands/acl/users.ts';
+import { ReadTooLarge, sharedWorkingBytesOf } from '../../commands/common/working-memory.ts';
 import { type ApplyListener, CommandContext } from '../../commands/context.ts';
 import { DEFINITIONS, Definitions } from '../../commands/definitions.ts';
 import { Errors, tooManyWaitError } from '../../commands/errors.ts';
@@ -660,12 +661,14 @@ export class Machine implements MachineHost {
     const isEverywhere = spec.class === 'write' || this.#record.hasId || this.undo.isAtomic;
     if (isEverywhere) {
       if (spec.class === 'write') this.commandsApplied++;
+      else context.workingLimit = sharedWorkingBytesOf(context);
     } else {
       // The command may ask for TIME on its client's node, so every node counts the record.
       this.clock.nowUs(context);
       if (sink === undefined) return;
-      const session = sink.session();
-      context.attach(session, sink.server());
+      const [session, server] = [sink.session(), sink.server()];
+      context.attach(session, server);
+      context.workingLimit = server?.readMemory.hasFree;
       context.touch = session?.noTouch !== true;
       context.random = this.#localRandom;
       context.isLocalRead = true;
@@ -676,6 +679,7 @@ export class Machine implements MachineHost {
     try {
       spec.handler(context);
     } catch (thrown) {
+      if (thrown instanceof ReadTooLarge) return context.reply.error(`ERR ${thrown.message}`);
       // A command that changes no state may lack memory on this node alone: only its client gets an error.
       if (isEverywhere ? isLocalFault(thrown) : thrown instanceof LocalFault) throw thrown;
       // The changes of a call that has thrown are undone too, so listeners must have them before.
@@ -685,6 +689,7 @@ export class Machine implements MachineHost {
       context.reply.error(`ERR internal error in '${spec.name}'; it is the same on every node and has been logged`);
       if (!isEverywhere) sink?.session()?.closeAfterReply();
     } finally {
+      context.workingLimit = undefined;
       this.listener?.ran(context);
       if (!isEverywhere) {
         context.attach(undefined, undefined);

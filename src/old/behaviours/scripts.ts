@@ -89,6 +89,10 @@ export const OF_SCRIPTS = {
   },
 
   // Budgets of all commands.
+  sharedReadsTakeAnyMemory: {
+    last: 17,
+    was: "A read that runs on every node may take any working memory, and its reply all of a script's bytes.",
+  },
   unlimitedWork: {
     last: 6,
     was: 'The commands of Bloom filters have no limit to their work.',

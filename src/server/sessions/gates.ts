@@ -73,7 +73,7 @@ export class Gates {
 
   /**
    * Compiles a walk, with one call in its code for each gate. A loop would call all gates from one place, where V8 can
-   * inline none of them: that makes a small GET or SET a tenth dearer.
+   * inline none of them: that makes a small pipelined GET a tenth dearer.
    */
   #walkOf(stage: Stage, spec: CommandSpec | undefined): Walk {
     const statements = this.#list.flatMap((entry, i) => {

@@ -272,7 +272,7 @@ export class LocalCommands {
         this.#expired.push(expiredKey(keyspace, database.number, key));
       };
       context.onGone = (database, key) => this.#server.expiry.meet(keyspace, database.number, key);
-      context.hasFree = this.#server.readMemory.hasFree;
+      context.workingLimit = this.#server.readMemory.hasFree;
       context.clock = this.#clock;
       context.parts = machine.parts;
       context.publishing = machine.publishing;

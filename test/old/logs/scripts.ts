@@ -175,6 +175,20 @@ export const LOGS: readonly OldLog[] = [
     },
   },
   {
+    name: 'a read with much working memory',
+    pins: ['sharedReadsTakeAnyMemory'],
+    settings: FEW_BYTES,
+    write(log) {
+      const script = "return redis.call('SORT_RO', 'l', 'BY', 'w*', 'ALPHA')";
+      log.exec([
+        ['RPUSH', 'l', 1, 2],
+        ['SETBIT', 'w1', 33 * 8 * 2 ** 20, 1],
+        ['EVAL', script, 0],
+        ['DEL', 'w1'],
+      ]);
+    },
+  },
+  {
     name: 'steps after a write',
     pins: ['budgetsStayAfterWrite', 'silentCuts'],
     settings: FEW_STEPS,

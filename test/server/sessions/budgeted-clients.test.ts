@@ -304,20 +304,20 @@ describe('a client that sends a whole pipeline before it reads', () => {
 
   test.for([
     ['finishes in the memory that the process has kept unused', 30 * MiB, false],
-    ['has that memory given back once for each wait, and is closed if it is too little', 0, true],
-  ] as const)('%s', ([, unusedBytes, isClosed]) => {
+    ['has that memory given back only once while it waits', 0, true],
+  ] as const)('%s', ([, unusedBytes, waits]) => {
     let keptBytes = unusedBytes;
     const release = vi.fn(() => void (keptBytes = 0));
     let residentBytes = (): number => 100 * MiB;
     ManualNode.serverOptions = { processMemory: { residentBytes: () => residentBytes(), release } };
     const node = ManualNode.leader(...LIMIT);
     const { ceiling, clientMemory } = node.server;
-    const baseBytes = ceiling.processBytesMax - (isClosed ? 63 : 93) * MiB;
+    const baseBytes = ceiling.processBytesMax - (waits ? 63 : 93) * MiB;
     residentBytes = () => baseBytes + keptBytes + clientMemory.budget.outputBytes;
     const sender = new Sender(node, ...times(160, ['ECHO', text(200 * KiB)]));
     sender.socket.reads = false;
-    pass(node, [sender], isClosed ? DEADLOCK_MS + 2 * STUCK_MS : 2 * STUCK_MS);
-    expect([sender.socket.closing, sender.unsentBytes > 0]).toEqual([isClosed, isClosed]);
+    pass(node, [sender], STUCK_MS);
+    expect([sender.socket.closing, sender.unsentBytes > 0]).toEqual([false, waits]);
     expect(release).toHaveBeenCalledOnce();
   });
 

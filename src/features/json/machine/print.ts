@@ -155,7 +155,7 @@ export class Printer {
     if (length > this.#lengthMax) throw new JsonError(`LIMIT a JSON reply may have ${TEXT_BYTES_MAX / MiB} MiB`);
     this.#meter.spend(Ticks.value + (length - this.#paidBytes) * Ticks.text);
     this.#paidBytes = length;
-    // The text is copied once more: into a larger buffer, or into the reply.
-    this.#working?.need(this.#out.bytes.length, length);
+    // The buffer grows by doubling, and the text is copied once more: into a larger buffer, or into the reply.
+    this.#working?.need(1 << (32 - Math.clz32(length)), length);
   }
 }

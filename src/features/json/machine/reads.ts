@@ -65,7 +65,7 @@ function get(call: Call): void {
   const { layout, places } = optionsOfGet(call);
   const document = documentAt(call, 1);
   if (document === undefined) return reply.null();
-  const printer = new Printer(call.text, call.meter, layout, new WorkingMemory(call.context.hasFree));
+  const printer = new Printer(call.text, call.meter, layout, new WorkingMemory(call.context.workingLimit));
   const isLegacy = places.every((i) => args.length(i) === 0 || args.bytes[args.start(i)] !== 0x24);
   const print = (path: Path): void => {
     if (!printMatches(call, printer, document, path, isLegacy)) throw new JsonError(JsonErrors.noPath);
@@ -88,7 +88,7 @@ function getMany(call: Call): void {
   const { context, text } = call;
   const { args, keyspace, reply } = context;
   const path = call.pathAt(args.count - 1);
-  const printer = new Printer(text, call.meter, COMPACT, new WorkingMemory(context.hasFree));
+  const printer = new Printer(text, call.meter, COMPACT, new WorkingMemory(context.workingLimit));
   const ends = new Uint32Array(args.count - 1);
   for (let i = 1; i < args.count - 1; i++) {
     const key = context.lookupRead(i);
