@@ -29,8 +29,8 @@ const ALL_PASSING_BYTES = 4 * KiB;
 /** Most such rounds in one entry. A script of a million calls on one large value would be ended as a poison record. */
 const ALL_ROUNDS_MAX = 1000;
 /**
- * New memory from which a script or a transaction moves the hand, unless LAP_SHARE is less. Only the keys that it has
- * written can go cold before its end, so a smaller one leaves the choice among all keys to the next command.
+ * New memory from which a script or a transaction moves the hand, unless LAP_SHARE is less. Not every key can go cold
+ * before its end (`KeyTable.cool`), so a smaller one leaves the choice among all keys to the next command.
  */
 const JOURNALED_BYTES_MIN = 4 * MiB;
 

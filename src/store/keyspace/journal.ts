@@ -9,7 +9,8 @@
 // - After an undo each key has the handle, the positions, the version and the memory that it had before. So nothing
 //   that a later command sees depends on the undone writes, or on a node's listeners, pins and tier.
 // - Listeners hear of each write at once, and nothing of an undo. They use `onUndo` and `onCommit`.
-// - Work on memory that belongs to no key, such as lazy freeing and the tier's copies, runs in `Memory.unjournaled`.
+// - Work on memory that belongs to no key, such as lazy freeing and the tier's copies, runs in `Memory.unjournaled`. So
+//   does the cooling of an untouched key, which then stays cold after an undo.
 // - A value that an open level has written is not pinned, unless an undo releases that pin unread.
 // - The journal's size differs from node to node, and decides nothing. Only `priceBytes` may.
 import { assert } from '../../base/assert.ts';
@@ -248,6 +249,12 @@ export class Journal {
     const count = records.rootCount(h);
     const smallBytes = kind.smallBytes?.(words, root) ?? count * ELEMENT_SHARE_BYTES;
     price.open(recordBytes, smallBytes, kind.blockCount?.(words, root) ?? count);
+  }
+
+  /** Returns whether no open level has changed the key, or its place in the orders. */
+  isUntouched(h: Handle): boolean {
+    for (let i = 0; i < this.depth; i++) if (this.#levels[i]!.blocks.hasRowOf(h)) return false;
+    return true;
   }
 
   /** Frees a record that is in no table, and its value, as far as an undo allows. */

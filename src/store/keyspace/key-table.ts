@@ -515,7 +515,7 @@ export class KeyTable {
    * several calls, with a cursor as in `ValueKind.coolParts`.
    */
   cool(h: Handle, cursor: number): number {
-    const { memory, pins, records } = this.internals;
+    const { fields, journal, memory, pins, records } = this.internals;
     const cold = this.internals.cold!;
     // With `coolsAll` a copy stays until a client has used it, or no test would see what was fetched.
     const isIdle = cold.tier.coolsAll ? !records.isCold(h) || cold.isUsed(records.stub(h)) : records.isIdle(h);
@@ -531,7 +531,12 @@ export class KeyTable {
     }
     if (!isIdle) records.setIdle(h, true);
     if (records.isCold(h)) cold.cool(records.stub(h), isIdle);
-    else if (isIdle && mayMove && mayGoCold(this.internals, h) && !pins.has(h)) this.#moveToTier(h, cold);
+    else if (isIdle && mayGoCold(this.internals, h) && !pins.has(h)) {
+      // An inline value gets another record, and so changes the tables, which the journal may have copied.
+      const keepsRecord = kind === fields || records.isExternal(h);
+      if (mayMove) this.#moveToTier(h, cold);
+      else if (keepsRecord && journal.isUntouched(h)) memory.unjournaled(() => this.#moveToTier(h, cold));
+    }
     return COOLED_TO_END;
   }
 

@@ -339,7 +339,7 @@ export class Memory {
     return this.words[handle >>> SEGMENT_SHIFT]!;
   }
 
-  /** Runs work that no undo takes back. It must not write to a block that a key has, or had when the journal began. */
+  /** Runs work that no undo takes back. It must not write to or free a block that an open level has copied. */
   unjournaled<Result>(work: () => Result): Result {
     const { journal } = this;
     this.journal = undefined;

@@ -104,6 +104,11 @@ export class BlockJournal {
     return this.#stateOf(id) !== VOID;
   }
 
+  /** True if an undo would free this record, or write to it. */
+  hasRowOf(record: BlockId): boolean {
+    return this.covers(record) || this.#rows.find(record, HEAD) !== NO_ROW;
+  }
+
   #stateOf(id: BlockId): number {
     const row = this.#rows.find(id, WHOLE);
     return row === NO_ROW ? VOID : this.#rows.value(row);
