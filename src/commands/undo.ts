@@ -10,6 +10,7 @@ import type { Args } from '../resp/args.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Room } from './growth/room.ts';
+import { parseSwapdb } from './keys/databases.ts';
 
 /** Session commands that change nothing, or only what the session takes back (SessionApi.saveForExec). */
 const REPEATABLE: ReadonlySet<string> = new Set(['select', 'ping', 'echo', 'time', 'info', 'unwatch']);
@@ -24,9 +25,11 @@ export function isUndoable(spec: CommandDeclaration): boolean {
   return hasKeys ? spec.group !== 'holdfast' && spec.sharedWhen === undefined : STATELESS.has(spec.name);
 }
 
-/** Returns whether this call makes the writes so far final. One with wrong syntax does nothing. */
-export const makesFinal = (spec: CommandDeclaration, args: Args): boolean =>
-  !isUndoable(spec) && spec.validate?.(args) === undefined;
+/** Returns whether this call makes the writes so far final. One with wrong arguments does nothing. */
+export function makesFinal(spec: CommandDeclaration, args: Args, { databases }: Keyspace): boolean {
+  if (isUndoable(spec) || spec.validate?.(args) !== undefined) return false;
+  return spec.name !== 'swapdb' || typeof parseSwapdb(args, databases) !== 'string';
+}
 
 /** Fields of the CommandContext that runs the script or transaction. */
 interface Running {
@@ -102,8 +105,9 @@ export class Undo {
     if (finalBy !== undefined) {
       // A record that has changed something is no refusal.
       if (this.depth === 0) room.stop = undefined;
-      context.onCut?.(error);
-      return { stay: `(the writes up to its '${finalBy}' stay; later ones were undone)` };
+      const stay = `(the writes up to its '${finalBy}' stay; later ones were undone)`;
+      context.onCut?.(`${error} ${stay}`);
+      return { stay };
     }
     const hasWritten = hasPublished || context.dirty !== dirty;
     context.dirty = dirty;

@@ -32,7 +32,7 @@ export class RecordCuts {
     this.#loggedMs = nowMs;
     log.warn(
       { entry: place.index, record: place.record - 1, user: recordUser, reason, total },
-      'a script or transaction was cut after a write: its writes so far stay',
+      'a script or transaction was cut after a write: some of its writes stay',
     );
   };
 

@@ -48,6 +48,8 @@ const MUCH_BYTES = 4 * MiB;
 /** Limit of a count, far above any room. Bounds may be so high that their sum would not be exact. */
 const SPENT_BYTES_MAX = 2 ** 50;
 
+const SMALLER_BATCHES = ' (all its writes count together, with the old values that an undo needs: try smaller batches)';
+
 /** Room under one limit. */
 export interface Account {
   readonly scope: number;
@@ -192,6 +194,8 @@ export class Room extends State implements MachinePart {
   isRetry = false;
   /** Set once the record is held or refused as a whole. */
   stop: Exclude<Verdict, 'run'> | undefined;
+  /** Ending for the error of that refusal, if the record's earlier writes need more than the one that was stopped. */
+  stopAdvice = '';
   /** Memory that the running script or transaction has needed so far. */
   #sumBytes = 0;
   /** Set once that sum has been so high that its writes are followed key by key. */
@@ -352,8 +356,8 @@ export class Room extends State implements MachinePart {
     const priceBytes = context.keyspace.journal.priceBytes + (spec.copies?.(context, context.args) ?? 0);
     const copiedBytes = Math.max(0, priceBytes - WORKING_BYTES_FREE);
     if (isCounted || copiedBytes > 0) {
-      const next = { neededBytes: bytes + copiedBytes, madeBytes: claim === 'ceiling' ? 0 : demand.madeBytes };
-      const verdict = this.judgeRest(context, next, isRefusedForMemory(spec, false) ? claim : 'overdraft');
+      const next = { neededBytes: bytes, madeBytes: claim === 'ceiling' ? 0 : demand.madeBytes };
+      const verdict = this.judgeRest(context, next, isRefusedForMemory(spec, false) ? claim : 'overdraft', copiedBytes);
       if (verdict !== 'run') return verdict;
     }
     this.#sumBytes += bytes;
@@ -361,15 +365,16 @@ export class Room extends State implements MachinePart {
     return 'run';
   }
 
-  /** Judges the sum so far together with a further demand, and stops the record if they do not fit. */
-  judgeRest(context: Summed, next: Demand, claim: Claim): Verdict {
-    const neededBytes = this.#sumBytes + next.neededBytes;
+  /** Judges the sum so far with a further demand and the journal's copies, and stops the record if they do not fit. */
+  judgeRest(context: Summed, next: Demand, claim: Claim, copiedBytes = 0): Verdict {
+    const neededBytes = this.#sumBytes + next.neededBytes + copiedBytes;
     let verdict = this.#judgeSum(context, { neededBytes, madeBytes: next.madeBytes }, claim);
     if (verdict === 'run') return verdict;
     const mayGrow = this.#sumBytes > 0 && context.undo?.hasFinalWrites !== true;
     // The leader has evicted only for the writes up to the last stop, and may be able to make more room.
     if (mayGrow && verdict === 'above-ceiling' && neededBytes >= LARGE_GROWTH_BYTES && neededBytes > this.answeredBytes)
       verdict = 'hold';
+    this.stopAdvice = neededBytes > 2 * next.neededBytes ? SMALLER_BATCHES : '';
     this.stopRecord(verdict, context.entryIndex, mayGrow ? Math.ceil(WANTED_FACTOR * neededBytes) : neededBytes);
     return verdict;
   }

@@ -52,14 +52,20 @@ function handleFlushall(context: CommandContext): void {
   reply.ok();
 }
 
+/** Returns the numbers of SWAPDB's databases, or its error. */
+export function parseSwapdb(args: Args, databases: number): readonly [number, number] | string {
+  const first = int32(args, 1);
+  if (typeof first === 'string') return invalidFirst;
+  const second = int32(args, 2);
+  if (typeof second === 'string') return invalidSecond;
+  return Math.min(first, second) < 0 || Math.max(first, second) >= databases ? Errors.invalidDbIndex : [first, second];
+}
+
 function handleSwapdb(context: CommandContext): void {
   const { args, reply, keyspace } = context;
-  const first = int32(args, 1);
-  if (typeof first === 'string') return reply.error(invalidFirst);
-  const second = int32(args, 2);
-  if (typeof second === 'string') return reply.error(invalidSecond);
-  const { databases } = keyspace;
-  if (first < 0 || first >= databases || second < 0 || second >= databases) return reply.error(Errors.invalidDbIndex);
+  const parsed = parseSwapdb(args, keyspace.databases);
+  if (typeof parsed === 'string') return reply.error(parsed);
+  const [first, second] = parsed;
   const { number } = context.db;
   if (first !== second) keyspace.swap(first, second);
   // Later commands of a transaction or script use the database that now has this number, as in Redis.

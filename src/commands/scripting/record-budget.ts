@@ -56,8 +56,14 @@ export function renewForScript(budget: Budget, context: CommandContext): void {
 }
 
 /** Returns the error for a script that has used up its record's budget. */
-export function budgetError(context: CommandContext, budget: Budget, { message }: BudgetError): string {
+export function budgetError(
+  context: CommandContext,
+  { budget, undoBytes }: { readonly budget: Budget; readonly undoBytes: number },
+  { message }: BudgetError,
+): string {
   const bytesMax = bytesMaxOf(budget, context);
+  if (budget.bytes < 0 && undoBytes > bytesMax / 2)
+    return `ERR ${message} (mostly for the old values that an undo needs: write in smaller batches, or raise script-bytes-max)`;
   if (budget.bytes >= 0 || bytesMax === context.settings['script-bytes-max'])
     return cutError(context, `ERR ${message}`);
   const until = moreBytes(context) > 0 ? ' until its first write' : '';

@@ -28,6 +28,8 @@ export class ScriptRun extends LuaState {
   mayDrain = false;
   /** `Journal.priceBytes` up to which the script has paid. */
   paidBytes = 0;
+  /** Part of the script's budget of bytes that has gone to that price. */
+  undoBytes = 0;
   /** A call was made at which a try stops. */
   needsLog = false;
   /** The last call returned an error. */

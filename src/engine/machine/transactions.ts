@@ -123,7 +123,7 @@ export class Transactions {
       at = this.#takeQueued(context, record, at);
       const spec = table.lookup(this.#args);
       if (spec?.class !== 'write') this.#restoreSession ??= sink?.saveSession?.();
-      if (spec === undefined || !makesFinal(spec, this.#args)) this.#run(context, sink);
+      if (spec === undefined || !makesFinal(spec, this.#args, context.keyspace)) this.#run(context, sink);
       else if (trap !== undefined) trap.error(notAtomicError(table.fullName(spec), CANNOT_BE_UNDONE));
       else if (undo.hasFinalWrites || this.#admitsRest(context, record, start)) {
         undo.makeFinal(context, table.fullName(spec));
@@ -139,9 +139,9 @@ export class Transactions {
   }
 
   #abort(context: CommandContext, record: RecordView, undo: Undo, error: string | undefined, sink: ApplySink): void {
-    const { stop } = this.#machine.room;
+    const { stop, stopAdvice } = this.#machine.room;
     // HOLDFAST ONCE remembers the error of a record that has changed something, so that must be alike on all nodes.
-    const refusal = undo.hasFinalWrites ? Errors.oom : roomError(stop, sink);
+    const refusal = (undo.hasFinalWrites ? Errors.oom : roomError(stop, sink)) + stopAdvice;
     const reason = stop === undefined ? (undo.cut ?? error!).replace(/^ERR /, '') : refusal;
     const fate = undo.rollBack(context, reason);
     this.#restoreSession?.();

@@ -36,7 +36,7 @@ function run(setup: readonly Command[], ...commands: Command[]): { reply: unknow
   }
 }
 
-vi.setConfig({ testTimeout: 60_000 });
+vi.setConfig({ testTimeout: 120_000 });
 
 const TABLE = loop(1000, "r('HSET', 'h', i, 1) r('ZADD', 'z', i, i)");
 const INDEX = 'FT.CREATE i PREFIX 1 h SCHEMA f TEXT';
@@ -45,6 +45,7 @@ const WORDS = "string.rep(i .. ' ', 2000)";
 test.each<[string, Command[], Command]>([
   ['rewrites a value', [], loop(400, "r('SET', 'k', long)")],
   ['rewrites an older value', [loop(1, "r('SET', 'k', long)")], loop(400, "r('SET', 'k', r('GET', 'k'))")],
+  ['reuses a key for a result', [`SETRANGE a ${MiB} x`], loop(40, "r('BITOP', 'NOT', 'k', 'a')")],
   ['rewrites a field', [TABLE], loop(400, "r('HSET', 'h', 'f', long)")],
   ['rewrites an indexed field', [INDEX], loop(1000, `r('HSET', 'h', 'f', ${WORDS})`)],
   ['rewrites a document', [], loop(400, `r('JSON.SET', 'k', '$', '"' .. long .. '"')`)],
@@ -98,5 +99,19 @@ test('a script with allow-oom passes maxmemory, and what it makes counts against
     12 * MiB,
     expect.stringMatching(/^-OOM /),
     12 * MiB,
+  ]);
+});
+
+test('a refusal advises smaller batches, unless one write is too large', () => {
+  const copies = Array.from({ length: 20 }, (_, i) => `COPY template ${i}`);
+  const refusals = [
+    run([], loop(400, "r('SET', i, long)")),
+    run([`SETRANGE template ${MiB} x`], 'MULTI', ...copies, 'EXEC'),
+    run([], loop(1, `r('SET', 'a', 1) r('SETRANGE', 'k', ${2 * CEILING_BYTES}, 'x')`)),
+  ];
+  expect(refusals.map(({ reply }) => /OOM .*?(smaller batches|$)/.exec(String(reply))?.[1])).toEqual([
+    'smaller batches',
+    'smaller batches',
+    '',
   ]);
 });

@@ -76,6 +76,7 @@ describe('steps', () => {
     expect(warn.mock.calls.filter(([, line]) => line.includes('was cut after a write'))).toEqual([
       [expect.objectContaining({ entry: node.machine.appliedIndex, record: 0, user: 'default' }), expect.any(String)],
     ]);
+    expect(JSON.stringify(warn.mock.calls)).toContain("up to its 'flushdb' stay");
     warn.mockRestore();
     expect(cutsOf(node)).toBe(1);
     expect(metricsText(metricsSource(node.server))).toContain('\nholdfast_cut_records_total 1\n');

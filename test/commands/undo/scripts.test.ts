@@ -220,3 +220,20 @@ const textOf = (frame: Uint8Array): string =>
     .split('\r\n')
     .filter((line) => /^[^*$]/.test(line))
     .join(' ');
+
+test.each(['SWAPDB 0 99', 'SWAPDB 0 x'])('%s fails, and so makes no write final', (swap) => {
+  const client = new Client(ManualNode.leader());
+  expect(client.all(script(['SET f 8', swap]), 'EXISTS f')).toEqual([expect.stringContaining(UNDONE), 0]);
+});
+
+test('a script whose budget goes to the old values says so', () => {
+  const client = new Client(ManualNode.leader('--script-bytes-max', '1mb'));
+  client.all(...Array.from({ length: 100 }, (_, i) => `SETRANGE ${i} 16000 x`));
+  expect(
+    client.ask([
+      'EVAL',
+      "for i = 0, 99 do redis.call('APPEND', i, string.rep('y', 100)) redis.call('SETRANGE', i, 0, 'y') end",
+      0,
+    ]),
+  ).toMatch(/budget of memory .* old values .* script-bytes-max.* were undone/);
+});
