@@ -8,7 +8,7 @@ export type Call = readonly Arg[];
 export const SCRIPT_BYTES_MAX = 256 * MiB;
 const RETURNED = 'RETURNED';
 
-/** Last statements of a script. The first two keep its writes. The loop outlasts only a lowered `script-steps-max`. */
+/** Last statements of a script. The first two keep its writes. The loops fail only under a lowered limit. */
 export const ENDINGS = {
   returns: 'return replies',
   'returns an error': `return redis.error_reply('${RETURNED} by the script')`,
@@ -18,6 +18,7 @@ export const ENDINGS = {
   'indexes nil': 'return replies.missing.field',
   'spends its bytes': `return #string.rep('x', ${2 * SCRIPT_BYTES_MAX})`,
   'spends its steps': "for i = 1, 100000 do replies[1] = i end error('raised')",
+  'outgrows its room': "for i = 1, 1000 do redis.pcall('SETRANGE', 'filler' .. i, 20000, 'x') end",
 } as const;
 export type Ending = keyof typeof ENDINGS;
 
@@ -42,6 +43,8 @@ export interface Request {
   readonly db: number;
   /** True if it is sent under HOLDFAST ONCE. */
   readonly hasId: boolean;
+  /** True if it is logged as a retry, which a lack of room may refuse. */
+  readonly isRetry?: boolean;
   /** Time that passes before it. */
   readonly afterMs: number;
 }
@@ -49,6 +52,7 @@ export interface Request {
 export type Action =
   | Request
   | { readonly kind: 'setting'; readonly name: string; readonly value: number }
+  | { readonly kind: 'grant'; readonly roomBytes: number | undefined }
   | { readonly kind: 'checkpoint' };
 
 export const isRequest = (action: Action): action is Request => 'parts' in action;
@@ -158,9 +162,11 @@ function shownPart(part: Part): string[] {
 
 export function shown(action: Action): string {
   if (action.kind === 'checkpoint') return 'a checkpoint';
+  if (action.kind === 'grant') return `a grant of ${action.roomBytes ?? 'unlimited'} bytes`;
   if (action.kind === 'setting') return `CONFIG SET ${action.name} ${action.value}`;
-  const { kind, parts, db, hasId, afterMs } = action;
+  const { kind, parts, db, hasId, isRetry, afterMs } = action;
   const notes = [`after ${afterMs} ms`, ...(db === 0 ? [] : [`database ${db}`]), ...(hasId ? ['with an id'] : [])];
+  if (isRetry === true) notes.push('a retry');
   const lines = parts.flatMap(shownPart);
   const body = kind === 'alone' ? lines : [`${kind}:`, ...lines.map((line) => `  ${line}`)];
   return `(${notes.join(', ')}) ${body.join('\n')}`;

@@ -1,6 +1,6 @@
 // Generates episodes: short lists of actions, each for machines that begin empty. An episode follows from its seed
 // alone, and never from a machine's state, so any part of it can be left out.
-import { MiB } from '../../../../src/base/limits.ts';
+import { KiB, MiB } from '../../../../src/base/limits.ts';
 import { Prng } from '../../../../src/base/prng.ts';
 import { SCRIPT_STEPS_DEFAULT } from '../../../../src/base/record-budgets.ts';
 import { CallableCommands } from '../../../../src/commands/scripting/callable.ts';
@@ -31,7 +31,7 @@ const UNDONE_WRITES = SCRIPT_WRITES.filter((name) => !FINAL_WRITES.includes(name
 const EXEMPT_READS = /^(?:keys|scan|time|.*rand.*)$/;
 const READS = CALLABLE.filter((name) => !SCRIPT_WRITES.includes(name) && !EXEMPT_READS.test(name));
 
-const FAILING = Object.keys(ENDINGS).filter((name) => !/^returns|steps$/.test(name)) as Ending[];
+const FAILING = Object.keys(ENDINGS).filter((name) => !/^returns|steps$|room$/.test(name)) as Ending[];
 
 type Draw = () => Call;
 
@@ -94,6 +94,18 @@ class Author {
     const script = this.#script([...before, ...some()], random.pick(FAILING.filter((name) => !/spends/.test(name))));
     const kind = random.pick(['alone', 'alone', 'exec', 'atomic exec'] as const);
     this.#send(kind, [{ ...script, by: 'pcall', finalCalls: before.length }], 0);
+  }
+
+  /** Adds a script or transaction that makes these calls, and is then held or refused for lack of room. */
+  outgrow(calls: readonly Call[]): void {
+    const { actions, random } = this;
+    const kind = random.pick(['alone', 'alone', 'exec', 'atomic exec'] as const);
+    const before = kind === 'alone' ? [] : calls.slice(0, random.below(calls.length));
+    const script: Script = { ...this.#script(calls.slice(before.length), 'outgrows its room'), by: 'pcall' };
+    actions.push({ kind: 'grant', roomBytes: random.between(100 * KiB, 600 * KiB) });
+    this.#send(kind, [...before.map((call) => this.#part(call)), script], 0);
+    actions.push({ ...(actions.pop() as Request), isRetry: random.chance(0.5) });
+    actions.push({ kind: 'grant', roomBytes: undefined });
   }
 
   /** Adds a request of any kind. Most of them fail, so that large values last. */
@@ -182,8 +194,8 @@ function largeValues(author: Author, family: Family): void {
   }
 }
 
-/** Makes each of these writes, among small values of all types. */
-function everyWrite(author: Author, writes: readonly string[]): void {
+/** Makes each of these writes, among small values of all types. With `lacksRoom` they are undone for that. */
+function everyWrite(author: Author, writes: readonly string[], lacksRoom = false): void {
   const { random } = author;
   author.chooseLimits(Object.keys(LIMITS) as Array<keyof typeof LIMITS>);
   const make = (name: string): Call => MAKES[name]!(author.situation);
@@ -200,7 +212,9 @@ function everyWrite(author: Author, writes: readonly string[]): void {
   fill(0.6);
   for (const [i, name] of random.shuffle([...writes]).entries()) {
     // Some commands seldom find what they need.
-    if (UNDONE_WRITES.includes(name)) author.undoScript(Array.from({ length: 12 }, () => make(name)));
+    const many = (): Call[] => Array.from({ length: 12 }, () => make(name));
+    if (lacksRoom) author.outgrow([...many(), draw(), draw()]);
+    else if (UNDONE_WRITES.includes(name)) author.undoScript(many());
     else author.failAfter(make(name), draw);
     if (name.startsWith('flush')) fill(0.4);
     else if (i % 30 === 29) fill(0.1);
@@ -265,6 +279,7 @@ const KINDS: ReadonlyArray<(author: Author) => void> = [
   growth,
   bigStrings,
   singleStretches,
+  (author) => everyWrite(author, author.random.shuffle([...UNDONE_WRITES]).slice(0, 60), true),
 ];
 
 /** Seeds of the run in CI. The kinds of episodes take turns. */

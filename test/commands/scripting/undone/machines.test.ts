@@ -46,6 +46,8 @@ test('failed scripts and transactions leave every machine as it was', { timeout:
   expect(DEFINITION.types.filter(({ name }) => !types.includes(name))).toEqual([]);
   const endings = Object.keys(ENDINGS).filter((name) => !name.startsWith('returns'));
   expect(lacking([...endings, 'script', 'function', 'exec', 'atomic exec'], undoneWays)).toEqual([]);
+  const stops = ['alone', 'exec', 'atomic exec'].flatMap((kind) => [`${kind} HELD`, `${kind} OOM`]);
+  expect(lacking(stops, undoneWays)).toEqual([]);
   const counts = Object.keys(new HistoryCounts()).filter((name) => name !== 'snapshotChunks');
   for (const name of [...counts, 'undoneRequests', 'keptRequests', 'liveSnapshots'])
     expect(coverage[name as keyof Coverage], name).toBeGreaterThan(30);

@@ -4,10 +4,12 @@ import { assert } from '../../../../src/base/assert.ts';
 import { EntryKind, makeEntry } from '../../../../src/base/entry.ts';
 import { Prng } from '../../../../src/base/prng.ts';
 import type { CommandContext } from '../../../../src/commands/context.ts';
+import { CEILING, OVERDRAFT } from '../../../../src/commands/growth/room.ts';
 import { NO_CLIENTS } from '../../../../src/engine/machine/apply-sink.ts';
 import { makeBootstrapEntry } from '../../../../src/engine/machine/bootstrap.ts';
 import { digestText, type Machine, MACHINE_VERSION } from '../../../../src/engine/machine/machine.ts';
 import { NO_WATCH, putSettings, RecordBuilder, RecordKind } from '../../../../src/engine/machine/record-codec.ts';
+import { putGrant } from '../../../../src/engine/machine/room-records.ts';
 import { DEFINITION } from '../../../../src/features/all.ts';
 import { SnapshotWriter, type WriteOptions } from '../../../../src/snapshots/format/machine-snapshot.ts';
 import { encodingName } from '../../../../src/store/keyspace/types.ts';
@@ -24,6 +26,8 @@ import { DATABASES, START_MS } from './episodes.ts';
 import { assertEqual, assertNoLeak, assertSameKeys, checkDatabase, checkValue, SpoiltMemory } from './inspection.ts';
 
 const ORIGIN = { node: 1, boot: 1 };
+/** Stands for the reply of a record that is held, which has none. */
+const HELD = '-HELD and undone\r\n';
 
 /** Things that episodes have reached. */
 export class Coverage extends HistoryCounts {
@@ -95,9 +99,9 @@ class Snapshotting implements Replica {
   }
 }
 
-/** Returns the state beside the keys, without known scripts, the record's clock and the replies that ONCE keeps. */
+/** Returns the state beside the keys, without known scripts, the clock, the room and the replies that ONCE keeps. */
 export function partsText(machine: Machine): string {
-  const exempt: unknown[] = [machine.scripting, machine.clock, machine.ids];
+  const exempt: unknown[] = [machine.scripting, machine.clock, machine.room, machine.ids];
   const parts = machine.parts.all.filter((part) => !exempt.includes(part));
   const libraries = machine.scripting.libraries.records.map(({ source }) => source);
   return [...parts.map(({ digestText: text }) => text), ...libraries].join('\n');
@@ -207,6 +211,8 @@ class Machines {
     if (failures.size === 0) return void coverage.keptRequests++;
     coverage.undoneRequests++;
     coverage.undoneWays.add(request.kind);
+    const stop = /HELD|OOM/.exec(failures.get(0) ?? '');
+    if (stop !== null) coverage.undoneWays.add(`${request.kind} ${stop[0]}`);
     const [part] = request.parts;
     if (request.kind !== 'alone' || !isScript(part!) || part.finalCalls !== undefined) return;
     assert(/undone/.test(failures.get(0)!), () => `the error '${failures.get(0)}' says that the writes were undone`);
@@ -253,7 +259,10 @@ class Machines {
     const [beginWaiting, endWaiting] = [waiting.beginWaiting.bind(waiting), waiting.endWaiting.bind(waiting)];
     const sink = hasClients ? { ...sinkInto(replies), beginWaiting, endWaiting } : NO_CLIENTS;
     machine.apply(entry, machine.appliedIndex + 1, 1, this.#timeMs, sink);
-    return replies;
+    if (machine.room.stop !== 'hold') return replies;
+    // The node gives this record up, so its next ones need not wait.
+    machine.pause.removeHolder(ORIGIN.node);
+    return [HELD];
   }
 
   /** Returns the entry that `leader` would log for the action. */
@@ -263,6 +272,13 @@ class Machines {
     else if (action.kind === 'setting') {
       builder.begin(RecordKind.setting, 2, 0, ORIGIN, 0, 1);
       putSettings(builder, [[action.name, action.value]]);
+    } else if (action.kind === 'grant') {
+      // The twin is never short of room.
+      const { roomBytes = 0 } = leader === this.#twin ? {} : action;
+      const scopes = roomBytes === 0 ? [] : [CEILING, OVERDRAFT];
+      const accounts = scopes.map((scope) => ({ scope, roomBytes, slackBytes: 0, spentBytes: 0 }));
+      builder.begin(RecordKind.room, 2, 0, ORIGIN, 0, 1);
+      putGrant(builder, { basis: leader.room.grants, answeredIndex: leader.appliedIndex, accounts });
     } else {
       const { index, digest } = leader.checkpoint;
       builder.begin(RecordKind.checkpoint, 2, 0, ORIGIN, 0, 1);
@@ -274,11 +290,12 @@ class Machines {
     return makeEntry(EntryKind.commands, MACHINE_VERSION, 1, this.#timeMs, builder.take());
   }
 
-  #putRequest(builder: RecordBuilder, { kind, parts, db, hasId }: Request, index: number): void {
+  #putRequest(builder: RecordBuilder, { kind, parts, db, hasId, isRetry }: Request, index: number): void {
     // The clients take turns, so one that blocks waits through the next requests.
     const session = 1 + (index % 50);
     builder.begin(kind === 'alone' ? RecordKind.command : RecordKind.exec, 2, db, ORIGIN, session, 1);
     if (kind === 'atomic exec') builder.setAtomic();
+    if (isRetry === true) builder.setRetry();
     const id = Buffer.from(`${this.#timeMs}-${index}`);
     if (hasId) builder.putId(id, 0, id.length);
     if (kind !== 'alone') {
