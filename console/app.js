@@ -240,7 +240,7 @@ export class App {
     put(this.#scope, shardNote(this, this.#shown?.id ?? ''));
   }
 
-  /** Runs an action, and shows its error if it fails. Returns false on failure. @param {() => Promise<unknown>} what */
+  /** Runs an action, and shows its error if it fails. Returns false on failure. @param {() => unknown} what */
   async attempt(what) {
     try {
       await what();

@@ -2,6 +2,7 @@
 import { ask, errorOf, fieldsOf, LoggedOut, query, Refused, runAll } from './api.js';
 import { h, put } from './dom.js';
 import { clipped } from './format.js';
+import { form, submit } from './forms.js';
 import { once } from './keys.js';
 import { LATE_MS } from './refresh.js';
 import { replyText, wordsOf } from './words.js';
@@ -114,18 +115,14 @@ export function commands(app) {
       h('h1', 'Command line'),
       h(
         'section.card',
-        h(
+        form(
+          app,
           'form.search',
-          {
-            onsubmit: (/** @type {Event} */ event) => {
-              event.preventDefault();
-              void app.attempt(send);
-            },
-          },
+          () => void app.attempt(send),
           input,
           h('label.check', 'db', db),
           app.who.mayWriteAny && h('label.check', mayWrite, 'allow writes'),
-          h('button.main', { type: 'submit', id: 'run' }, 'Run'),
+          submit('button.main', { id: 'run' }, 'Run'),
         ),
         proposals,
       ),
@@ -149,7 +146,7 @@ async function replyTo(words, write) {
   if (name === 'select') return select(words);
   if (isSelecting) throw new Refused('Not sent: the SELECT before it has no reply yet.');
   // Any line may change something, as CONFIG SET does without being a write. So each goes by `ask`, with an id.
-  return (await ask('run', { commands: [words], db: Number(db['value']), write })).replies[0];
+  return (await ask('run', { commands: [words], db: db['valueAsNumber'], write })).replies[0];
 }
 
 /** @param {import('./format.js').Bytes[]} words */

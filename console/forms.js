@@ -1,5 +1,5 @@
-// Forms and buttons of the key browser. An action can't start twice, its input is checked before anything is sent, and
-// text that the user has typed is dropped only after a question.
+// Forms and buttons of the pages. An action can't start twice, its input is checked before anything is sent, and text
+// that the user has typed is dropped only after a question.
 import { Refused } from './api.js';
 import { confirmed, h } from './dom.js';
 
@@ -13,8 +13,9 @@ const SCORE = /^[+-]?(?:inf|(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?)$/i;
 const EDITED_CHARS_MAX = 32 * 1024;
 
 /**
- * Returns a form that runs an action when it is submitted, by Enter or by its `submit` button.
- * @param {App} app @param {string} tag @param {() => Promise<unknown>} action @param {...(Child | Child[])} children
+ * Returns a form that runs an action when it is submitted, by Enter or by its `submit` button. The form takes no input
+ * until the action's promise settles. If the user may go on meanwhile, as in a search, the action returns none.
+ * @param {App} app @param {string} tag @param {() => unknown} action @param {...(Child | Child[])} children
  */
 export function form(app, tag, action, ...children) {
   const onsubmit = (/** @type {Event} */ event) => {
@@ -55,7 +56,7 @@ function ignoreHeldEnter(event) {
 
 /**
  * Runs an action while its form or button takes no input. Then gives the focus back, since a disabled button loses it.
- * @param {App} app @param {Control} node @param {() => Promise<unknown>} action
+ * @param {App} app @param {Control} node @param {() => unknown} action
  */
 async function runLocked(app, node, action) {
   if (node.ariaBusy === 'true') return;

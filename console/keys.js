@@ -4,7 +4,7 @@ import { DOCUMENT } from './document.js';
 import { h, icon, put } from './dom.js';
 import { foldersAlong, latin1Of, Listing } from './folders.js';
 import { count, short, shown, some, span } from './format.js';
-import { button, draftsIn, mayDrop } from './forms.js';
+import { button, draftsIn, form, mayDrop, submit } from './forms.js';
 import { KeyPane } from './key.js';
 import { addressOf, hashOf, linkOf } from './links.js';
 import { newTypesOf } from './new-key.js';
@@ -53,6 +53,7 @@ export function keys(app) {
   let isClosed = false;
   const trail = h('div.trail');
   const list = h('ul.keys', { tabIndex: -1 });
+  const searchAnew = () => void app.attempt(() => search(true));
   const more = button(app, 'button', { id: 'more-keys' }, 'More keys', () => search(false));
   const note = h('p.dim.note', { role: 'status' });
   const pane = new KeyPane(app, { changed: () => changed(), moved: () => showAddress() });
@@ -72,7 +73,7 @@ export function keys(app) {
   });
   const type = h(
     'select',
-    { 'aria-label': 'Type', onchange: () => void app.attempt(() => search(true)) },
+    { 'aria-label': 'Type', onchange: searchAnew },
     h('option', { value: '' }, 'all types'),
     ['string', ...Object.keys(KINDS), DOCUMENT, BLOOM_FILTER, SUGGESTIONS].map((one) =>
       h('option', { value: one }, one),
@@ -255,7 +256,7 @@ export function keys(app) {
     folder = path;
     if (address() !== location.hash) history.pushState(null, '', address());
     if (document.activeElement !== databases) list.focus({ preventScroll: true });
-    void app.attempt(() => search(true));
+    searchAnew();
   };
 
   /** Shows what the URL names, after Back, Forward or a link. */
@@ -300,18 +301,7 @@ export function keys(app) {
         h('h1', shard === '' ? 'Keys' : `Keys of shard ${shard}`),
         h('div.actions', databases, newTypesOf(app).length > 0 && make),
       ),
-      h(
-        'form.search',
-        {
-          onsubmit: (/** @type {Event} */ event) => {
-            event.preventDefault();
-            void app.attempt(() => search(true));
-          },
-        },
-        pattern,
-        type,
-        h('button.main', { type: 'submit' }, 'Find'),
-      ),
+      form(app, 'form.search', searchAnew, pattern, type, submit('button.main', {}, 'Find')),
       h('div.browser', h('div.card.found', trail, list, note, more), pane.node),
     ),
     update: once(async () => {

@@ -2,12 +2,13 @@
 import { fieldsOf, run } from './api.js';
 import { card, confirmed, copyButton, h, put, table, toast } from './dom.js';
 import { some } from './format.js';
+import { filledText, form, submit } from './forms.js';
 
 /** @param {import('./app.js').App} app */
 export function members(app) {
   const list = h('div');
   const lead = h('div');
-  const form = h('div');
+  const adding = h('div');
   let shownFor = '';
 
   /** @param {import('./api.js').Command} command @param {string} said */
@@ -105,46 +106,34 @@ export function members(app) {
             '.',
           ),
     );
-    put(form, leads && app.may('HOLDFAST ADDNODE') ? addForm() : null);
+    put(adding, leads && app.may('HOLDFAST ADDNODE') ? addForm() : null);
   };
 
   const addForm = () => {
     const name = h('input', { placeholder: 'n4', 'aria-label': 'Name', autocapitalize: 'none' });
     const address = h('input', { placeholder: '10.0.0.4:16379/6379', 'aria-label': 'Address', autocapitalize: 'none' });
     const next = h('div');
+    const add = async () => {
+      const added = filledText(name);
+      if (!(await change(['HOLDFAST', 'ADDNODE', added, filledText(address)], `${added} was added as a learner.`)))
+        return;
+      const text = `holdfast init /etc/holdfast.conf --join ${leaderAddress(app)}\nholdfast serve /etc/holdfast.conf`;
+      put(
+        next,
+        h('p', `On the machine of ${added}, with its own configuration:`),
+        h('pre', text),
+        copyButton(() => text),
+      );
+    };
     return card(
       'Add a member',
-      h(
-        'form.search',
-        {
-          onsubmit: async (/** @type {Event} */ event) => {
-            event.preventDefault();
-            if (
-              !(await change(
-                ['HOLDFAST', 'ADDNODE', name['value'], address['value']],
-                `${name['value']} was added as a learner.`,
-              ))
-            )
-              return;
-            const text = `holdfast init /etc/holdfast.conf --join ${leaderAddress(app)}\nholdfast serve /etc/holdfast.conf`;
-            put(
-              next,
-              h('p', `On the machine of ${name['value']}, with its own configuration:`),
-              h('pre', text),
-              copyButton(() => text),
-            );
-          },
-        },
-        name,
-        address,
-        h('button.main', { type: 'submit' }, 'Add'),
-      ),
+      form(app, 'form.search', add, name, address, submit('button.main', {}, 'Add')),
       h('p.dim', 'Name, then host:peer-port/client-port. It joins as a learner, and votes once it has caught up.'),
       next,
     );
   };
 
-  return { node: h('div.page', h('h1', 'Members'), card('The cluster', list, lead), form), update: load };
+  return { node: h('div.page', h('h1', 'Members'), card('The cluster', list, lead), adding), update: load };
 }
 
 /** @param {import('./app.js').App} app */

@@ -2,6 +2,7 @@
 import { fieldsOf, Refused, run, TooLarge } from './api.js';
 import { card, h, put, table } from './dom.js';
 import { short, shown } from './format.js';
+import { form, submit } from './forms.js';
 import { matchesText } from './json-text.js';
 import { otherShardsOf } from './keys.js';
 import { linkOf } from './links.js';
@@ -44,13 +45,13 @@ export function queryCard(app, name, { fields, keyType }, linked) {
     autocapitalize: 'none',
     spellcheck: false,
   });
-  const submit = () =>
+  const searchAnew = () =>
     show({ index: linked.index, text: text['value'], sort: sort['value'], order: order['value'], offset: 0 });
   /** @param {string} id @param {string} label @param {string[][]} options values and their texts @param {string} chosen */
   const select = (id, label, options, chosen) =>
     h(
       'select',
-      { id, 'aria-label': label, onchange: submit },
+      { id, 'aria-label': label, onchange: searchAnew },
       options.map(([value, said]) => h('option', { value, selected: value === chosen }, said)),
     );
   const sorts = [['', 'best match first'], ...readable.map(shown).map((field) => [field, `by ${field}`])];
@@ -83,15 +84,11 @@ export function queryCard(app, name, { fields, keyType }, linked) {
     history.replaceState(null, '', queryLink(query));
     void app.attempt(() => search(query));
   };
-  const onsubmit = (/** @type {Event} */ event) => {
-    event.preventDefault();
-    submit();
-  };
   void app.attempt(() => search(linked));
   return card(
     `Query ${short(name)}`,
     [h('div.actions', { id: 'pages' }, status, previous, next)],
-    h('form.search', { onsubmit }, text, sort, order, h('button.main', { type: 'submit', id: 'find' }, 'Search')),
+    form(app, 'form.search', searchAnew, text, sort, order, submit('button.main', { id: 'find' }, 'Search')),
     results,
   );
 }

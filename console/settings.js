@@ -1,6 +1,7 @@
 // The settings page: lists and describes the directives, and changes those that can change at run time.
 import { ask, run } from './api.js';
 import { h, put, toast } from './dom.js';
+import { button, form, submit } from './forms.js';
 import { once } from './keys.js';
 import { refresher } from './refresh.js';
 
@@ -82,29 +83,13 @@ export function settings(app) {
         autocomplete: 'off',
         spellcheck: false,
       });
-      put(
-        place,
-        h(
-          'form.actions',
-          {
-            onsubmit: (/** @type {Event} */ event) => {
-              event.preventDefault();
-              void app.attempt(async () => {
-                await run(['CONFIG', 'SET', one.name, input['value']], { write: true });
-                await load();
-                toast(
-                  one.replicated
-                    ? `${one.name} is changed on all nodes.`
-                    : `${one.name} is changed on this node, until it restarts.`,
-                );
-              });
-            },
-          },
-          input,
-          h('button.small.main', { type: 'submit' }, 'Set'),
-          h('button.small', { type: 'button', onclick: rest }, 'Cancel'),
-        ),
-      );
+      const set = async () => {
+        await run(['CONFIG', 'SET', one.name, input['value']], { write: true });
+        await load();
+        toast(`${one.name} is changed on ${one.replicated ? 'all nodes' : 'this node, until it restarts'}.`);
+      };
+      const cancel = h('button.small', { type: 'button', onclick: rest }, 'Cancel');
+      put(place, form(app, 'form.actions', set, input, submit('button.small.main', {}, 'Set'), cancel));
       input.focus();
     };
     rest();
@@ -119,7 +104,7 @@ export function settings(app) {
     await run(['CONFIG', 'REWRITE'], { write: true });
     toast('Saved to the configuration file.');
   };
-  const save = h('button', { onclick: () => app.attempt(rewrite) }, 'Save to the configuration file');
+  const save = button(app, 'button', {}, 'Save to the configuration file', rewrite);
   const loadFirst = once(load);
 
   return {

@@ -3,6 +3,7 @@
 import { ask, errorOf, fieldsOf, run, runAll } from './api.js';
 import { card, copyButton, h, put, table, toast } from './dom.js';
 import { bytes, count, moment, span } from './format.js';
+import { button } from './forms.js';
 import { once } from './keys.js';
 import { refresher } from './refresh.js';
 
@@ -74,19 +75,11 @@ export function snapshots(app) {
       now['fault'] ? h('p.fault', String(now['fault'])) : null,
     );
   };
-  const make = h(
-    'button.main',
-    {
-      id: 'snapshot',
-      onclick: () =>
-        app.attempt(async () => {
-          await run(['BGSAVE'], { write: true });
-          toast('A snapshot is being made.');
-          await load();
-        }),
-    },
-    'Create one now',
-  );
+  const make = button(app, 'button.main', { id: 'snapshot' }, 'Create one now', async () => {
+    await run(['BGSAVE'], { write: true });
+    toast('A snapshot is being made.');
+    await load();
+  });
   const { node: restore, fill } = restoreCard(app);
   return {
     node: h(

@@ -2,6 +2,7 @@
 import { fieldsOf, run, runAll } from './api.js';
 import { card, confirmed, h, put, table, toast } from './dom.js';
 import { shown } from './format.js';
+import { filledText, form, submit } from './forms.js';
 import { once } from './keys.js';
 import { refresher } from './refresh.js';
 
@@ -16,7 +17,6 @@ export function users(app) {
     autocapitalize: 'none',
     spellcheck: false,
     autocomplete: 'off',
-    required: true,
   });
   const password = h('input', {
     id: 'user-password',
@@ -102,7 +102,7 @@ export function users(app) {
     const words = rules['value'].trim() === '' ? [] : rules['value'].trim().split(/\s+/);
     // The password comes last, so that a rule such as reset or nopass does not remove it.
     const all = password['value'] === '' ? words : ['resetpass', ...words, `>${password['value']}`];
-    await run(['ACL', 'SETUSER', name['value'], ...all], { write: true });
+    await run(['ACL', 'SETUSER', filledText(name), ...all], { write: true });
     password['value'] = '';
     rules['value'] = '';
     toast(`${name['value']} is changed on all nodes.`);
@@ -118,19 +118,7 @@ export function users(app) {
         : maySet &&
             card(
               'Add a user, or add rules to one',
-              h(
-                'form.search',
-                {
-                  onsubmit: (/** @type {Event} */ event) => {
-                    event.preventDefault();
-                    void app.attempt(set);
-                  },
-                },
-                name,
-                password,
-                rules,
-                h('button.main', { type: 'submit', id: 'set-user' }, 'Set'),
-              ),
+              form(app, 'form.search', set, name, password, rules, submit('button.main', { id: 'set-user' }, 'Set')),
               h(
                 'p.dim',
                 "Rules are those of ACL SETUSER, and are added to the user's current rules: on or off, ~pattern for " +

@@ -1,5 +1,5 @@
 // Sends the key browser's changes to the node (src/server/console/key-write.ts), and asks which the user may make.
-import { ask, kindly, query, refusal, Refused, TooLarge, Unknown } from './api.js';
+import { ask, kindly, query, refusal, Refused, TooLarge, Unknown, Unreachable } from './api.js';
 import { confirmed, toast } from './dom.js';
 
 /** @typedef {import('./changes.js').Change} Change */
@@ -47,7 +47,8 @@ export class Writer {
     const { commands, seen, said, whyNot } = change;
     const text = JSON.stringify([commands, seen?.reply]);
     const earlier = this.#doubted?.text === text ? this.#doubted : undefined;
-    const { id } = earlier ?? (await ask('write-id'));
+    const nothing = earlier === undefined ? 'Nothing was written.' : 'Your earlier attempt may have been written.';
+    const id = earlier === undefined ? await newId() : earlier.id;
     this.#doubted = { text, id };
     const answer = await ask('write', { db: this.#db, id, commands, seen }, WRITE_MS_MAX).catch((error) => {
       if (error instanceof TooLarge) return { outcome: 'refused', error: 'This value is too large for the console.' };
@@ -58,7 +59,6 @@ export class Writer {
     // write, such as the removal of the element that has moved to this index. An expired id can't help any more.
     const isOver = ['ran', 'changed'].includes(answer.outcome) || answer.error?.startsWith('IDEXPIRED');
     this.#doubted = isOver ? undefined : earlier;
-    const nothing = earlier === undefined ? 'Nothing was written.' : 'Your earlier attempt may have been written.';
     switch (answer.outcome) {
       case 'ran': {
         const failed = answer.replies.find((/** @type {any} */ reply) => reply?.error !== undefined);
@@ -81,6 +81,18 @@ export class Writer {
         throw new Refused(`${reasonOf(answer.error)} ${nothing}`);
     }
   }
+}
+
+/**
+ * Fetches the id of a write, if the user may use one. An id is valid only for `once-retention` from the time in it, so
+ * it needs the node's clock of this moment. The page needs it before the write, whose reply may get lost.
+ * @returns {Promise<string | undefined>}
+ */
+async function newId() {
+  const { id } = await ask('write-id').catch((error) => {
+    throw error instanceof Unreachable ? new Unreachable(`${error.message} Nothing was written.`) : error;
+  });
+  return id;
 }
 
 /** @param {string} error */

@@ -157,6 +157,13 @@ test('SELECT of a database that does not exist fails, and keeps the chosen one',
   await tab.browser.sees(' db=3 ', '.output');
 });
 
+test('a database that is no number does not count as database 0', async () => {
+  await open('commands');
+  await tab.browser.type('[aria-label=Database]', '');
+  await tab.run('DBSIZE');
+  await tab.browser.sees('A database must be a whole number', '.output');
+});
+
 test('XREAD runs without BLOCK, and is refused with it', async () => {
   await (await open('commands')).ask('XADD', 'events', '1-1', 'kind', 'signup');
   await tab.run('XREAD STREAMS events 0');

@@ -121,6 +121,14 @@ test('a write without any reply is called unknown, and counts once if the user r
   expect(await page.node.ask('LLEN', 'l'), 'a later write of the same is another one').toBe(3);
 });
 
+test('a write to a node that does not answer is not sent, and says so', async () => {
+  await page.node.ask('RPUSH', 'l', 'first');
+  const proxy = await editByProxy('l');
+  await page.browser.type(ELEMENT, 'second');
+  proxy.close();
+  expect(await page.answerTo('#add')).toBe('This node does not answer. Nothing was written.');
+});
+
 test('the removal of the next element is no repetition of one whose outcome is unknown', async () => {
   await page.node.ask('RPUSH', 'l', 'a', 'b', 'c');
   const proxy = await editByProxy('l');
