@@ -6,9 +6,10 @@
 export class Unreachable extends Error {}
 /** A request that may change something has no result: it may have run, or may still run. */
 export class Unknown extends Unreachable {
-  /** @param {string} why */
-  constructor(why) {
-    super(`The outcome is unknown: ${why}. Check it before you try again.`);
+  /** @param {string} why @param {string} [advice] */
+  constructor(why, advice = 'Check it before you try again.') {
+    super(`The outcome is unknown: ${why}. ${advice}`);
+    this.why = why;
   }
 }
 /** Requests that may change something, and have no result yet. */
@@ -26,6 +27,8 @@ export class Refused extends Error {}
 export class Forbidden extends Refused {}
 /** The request or its replies exceed the console's limit. */
 export class TooLarge extends Refused {}
+/** The node runs the command only once the user has confirmed it. The message says what the command does. */
+export class Unconfirmed extends Refused {}
 
 const ANSWER_MS_MAX = 20_000;
 /** Pauses before a request is sent again, after its connection broke. */
@@ -86,6 +89,7 @@ async function send(name, signal, body, headers) {
   if (response.ok) return answer;
   const error = String(answer?.error ?? `The node answered with ${response.status}.`);
   if (response.status === 413) throw new TooLarge(error);
+  if (response.status === 428) throw new Unconfirmed(error);
   throw response.status === 401 ? new LoggedOut() : refusal(error);
 }
 

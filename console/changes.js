@@ -11,14 +11,15 @@ import { shown } from './format.js';
  */
 /**
  * One atomic write. `said` turns its replies into a message. `whyNot` is there if the first command replies 0 or nil
- * when it does nothing, and is the message for that case.
- * @typedef {{ commands: Command[], seen?: Seen | undefined, said: (replies: any[]) => string, whyNot?: string }} Change
+ * when it does nothing, and is the message for that case. `accumulates` says that the change is not idempotent.
+ * @typedef {{ commands: Command[], seen?: Seen | undefined, said: (replies: any[]) => string, whyNot?: string,
+ * accumulates?: boolean }} Change
  */
 /** @typedef {(key: Bytes, ...rest: any[]) => Change} MakeChange */
 
 const NO_SUCH_KEY = 'There is no such key: it was deleted, or has expired.';
-const CHANGED = 'Another client has changed this value.';
-const CHANGED_OR_GONE = 'Another client has changed this value, or there is no such key any more.';
+const CHANGED = 'Another client has changed this value. Refresh shows it.';
+const CHANGED_OR_GONE = 'Another client has changed this value, or there is no such key any more. Refresh shows which.';
 /** Largest value that is sent back as a precondition. With every byte escaped it still fits into a request. */
 const SEEN_CHARS_MAX = 128 * 1024;
 /** Redis removes elements of a list only by value, so the element first gets a value that no other one has. */
@@ -98,7 +99,11 @@ export const FILTER = {
 
 /** @satisfies {Record<string, MakeChange>} */
 export const DICTIONARY = {
-  add: (key, text = '') => ({ commands: [['FT.SUGADD', key, text, '1', 'INCR']], said: () => 'Added.' }),
+  add: (key, text = '') => ({
+    commands: [['FT.SUGADD', key, text, '1', 'INCR']],
+    said: () => 'Added.',
+    accumulates: true,
+  }),
 };
 
 /**
@@ -127,7 +132,10 @@ export const HASH = {
 
 /** @type {RowChanges} */
 export const LIST = {
-  add: (key, [element] = ['']) => single(['RPUSHX', key, element], 'Added at the end.', NO_SUCH_KEY),
+  add: (key, [element] = ['']) => ({
+    ...single(['RPUSHX', key, element], 'Added at the end.', NO_SUCH_KEY),
+    accumulates: true,
+  }),
   edit: (key, index = '0', old = '', element = '') =>
     single(['LSET', key, index, element], 'Written.', NO_SUCH_KEY, elementSeen(key, index, old)),
   remove: (key, index = '0', old = '') => ({
@@ -137,6 +145,7 @@ export const LIST = {
     ],
     seen: elementSeen(key, index, old),
     said: () => 'Removed.',
+    accumulates: true,
   }),
 };
 
@@ -170,6 +179,7 @@ export const STREAM = {
     commands: [['XADD', key, 'NOMKSTREAM', '*', name, value]],
     said: ([id]) => `Added as ${id}.`,
     whyNot: NO_SUCH_KEY,
+    accumulates: true,
   }),
   remove: (key, id = '0') => single(['XDEL', key, id], 'Removed.', 'There is no such entry.'),
 };

@@ -1,6 +1,6 @@
 // The command line page: completes and describes commands, and runs them as the user. Writes must be allowed first.
-import { ask, errorOf, fieldsOf, LoggedOut, query, Refused, runAll } from './api.js';
-import { h, put } from './dom.js';
+import { ask, errorOf, fieldsOf, LoggedOut, query, Refused, runAll, Unconfirmed } from './api.js';
+import { confirmed, h, put } from './dom.js';
 import { clipped } from './format.js';
 import { form, submit } from './forms.js';
 import { once } from './keys.js';
@@ -145,8 +145,14 @@ async function replyTo(words, write) {
     throw new Refused('Each line runs by itself here: a transaction needs redis-cli, or a script.');
   if (name === 'select') return select(words);
   if (isSelecting) throw new Refused('Not sent: the SELECT before it has no reply yet.');
+  const request = { commands: [words], db: db['valueAsNumber'], write };
   // Any line may change something, as CONFIG SET does without being a write. So each goes by `ask`, with an id.
-  return (await ask('run', { commands: [words], db: db['valueAsNumber'], write })).replies[0];
+  const { replies } = await ask('run', { ...request, confirmed: false }).catch(async (error) => {
+    if (!(error instanceof Unconfirmed)) throw error;
+    if (!(await confirmed('Run this command?', error.message, 'Run'))) throw new Refused('Cancelled: it has not run.');
+    return ask('run', { ...request, confirmed: true });
+  });
+  return replies[0];
 }
 
 /** @param {import('./format.js').Bytes[]} words */

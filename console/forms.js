@@ -1,6 +1,6 @@
 // Forms and buttons of the pages. An action can't start twice, its input is checked before anything is sent, and text
 // that the user has typed is dropped only after a question.
-import { Refused } from './api.js';
+import { Refused, Unknown } from './api.js';
 import { confirmed, h } from './dom.js';
 
 /** @typedef {import('./app.js').App} App */
@@ -56,6 +56,7 @@ function ignoreHeldEnter(event) {
 
 /**
  * Runs an action while its form or button takes no input. Then gives the focus back, since a disabled button loses it.
+ * The form has the class `doubted` from an unknown outcome until the next success.
  * @param {App} app @param {Control} node @param {() => unknown} action
  */
 async function runLocked(app, node, action) {
@@ -71,7 +72,15 @@ async function runLocked(app, node, action) {
     }
   };
   lock(true);
-  await app.attempt(action);
+  await app.attempt(async () => {
+    try {
+      await action();
+      node.classList.remove('doubted');
+    } catch (error) {
+      if (error instanceof Unknown) node.classList.add('doubted');
+      throw error;
+    }
+  });
   lock(false);
   if (focused === null || document.activeElement !== document.body) return;
   (focused.isConnected ? focused : (document.getElementById(focused.id) ?? region))?.focus({ preventScroll: true });
@@ -133,7 +142,8 @@ export function filledText(input) {
 /** @param {Control} input */
 export function scoreIn(input) {
   const score = String(input['value']).trim();
-  if (!SCORE.test(score)) throw invalid(input, 'A score must be a number. Nothing was written.');
+  if (!SCORE.test(score) || Math.abs(Number(score)) === Infinity)
+    throw invalid(input, 'A score must be a number. Nothing was written.');
   return score;
 }
 
@@ -160,11 +170,13 @@ export const draftsIn = (place) =>
  * @param {Element} place @param {Element} [used] a part of `place` whose text the action itself uses
  */
 export async function mayDrop(place, used) {
-  const labels = draftsIn(place)
-    .filter((input) => used?.contains(input) !== true)
-    .map((input) => `"${input.ariaLabel}"`);
-  if (labels.length === 0) return true;
-  return confirmed('Discard what you typed?', `The text in ${labels.join(' and ')} has not been written.`, 'Discard');
+  const drafts = draftsIn(place).filter((input) => used?.contains(input) !== true);
+  if (drafts.length === 0) return true;
+  const sentences = drafts.map((input) => {
+    const isSent = input.closest('form.doubted, form[aria-busy=true]') !== null;
+    return `The text in "${input.ariaLabel}" ${isSent ? 'was submitted, and its outcome is unknown' : 'has not been written'}.`;
+  });
+  return confirmed('Discard what you typed?', sentences.join(' '), 'Discard');
 }
 
 /**

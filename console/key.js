@@ -10,6 +10,7 @@ import { groupsView } from './groups.js';
 import { HistoryView, historyRights } from './key-history.js';
 import { linkOf } from './links.js';
 import { newKey } from './new-key.js';
+import { readAt } from './refresh.js';
 import { rowsView } from './rows.js';
 import { textView } from './text.js';
 import { KINDS } from './values.js';
@@ -65,6 +66,11 @@ export class KeyPane {
   #events;
   /** Counts the pane's contents, so that one that loads slowly does not replace a later one. */
   #contents = 0;
+  /**
+   * The last key's writer. It outlasts Refresh and Done, since it has the ids of writes whose outcome is unknown.
+   * @type {{ link: string, writer: Writer } | undefined}
+   */
+  #last;
 
   /**
    * @param {App} app
@@ -141,7 +147,8 @@ export class KeyPane {
       this.historyButton(at),
     ]);
     const line = h('p.dim', { id: 'facts' }, factsText(facts));
-    const writer = new Writer(db);
+    if (this.#last?.link !== linkOf(db, key)) this.#last = { link: linkOf(db, key), writer: new Writer(db) };
+    const { writer } = this.#last;
     // Only the facts are read again after a write, so that text in the other fields stays. They also show that the key
     // was deleted or renamed.
     const showFacts = async () => {
@@ -157,13 +164,17 @@ export class KeyPane {
     /** @type {View['write']} */
     const write = (change) => writer.write(change).finally(() => void app.attempt(showFacts));
     const view = { app, at, may: isEditing ? allowed : new Set(), write };
-    const toggle = async () => (await mayDrop(this.node)) && this.#show(at, !isEditing, position);
+    const reopen = async (edits = isEditing) => (await mayDrop(this.node)) && this.#show(at, edits, position);
+    const toggle = () => reopen(!isEditing);
+    const time = readAt();
+    time.renew();
+    const refresh = button(app, 'button.small', { id: 'refresh-key' }, 'Refresh', reopen);
     const link = copyButton(() => new URL(linkOf(db, key), location.href).href, 'Copy link');
     const edit = allowed.size > 0 && button(app, 'button.small', { id: 'edit' }, isEditing ? 'Done' : 'Edit', toggle);
     const card = h(
       'section.card',
       { id: 'key' },
-      h('header', h('h2.mono', shown(key)), h('div.actions', link, past, edit)),
+      h('header', h('h2.mono', shown(key)), h('div.actions', time.node, refresh, link, past, edit)),
       line,
       this.#actions(view, facts, position),
       facts.type === 'stream' && (await groupsView(at)),

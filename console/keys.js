@@ -8,6 +8,7 @@ import { button, draftsIn, form, mayDrop, submit } from './forms.js';
 import { KeyPane } from './key.js';
 import { addressOf, hashOf, linkOf } from './links.js';
 import { newTypesOf } from './new-key.js';
+import { readAt } from './refresh.js';
 import { searchOf } from './search.js';
 import { ownerOf } from './shard-facts.js';
 import { BLOOM_FILTER } from './filter.js';
@@ -52,6 +53,8 @@ export function keys(app) {
   const rows = new Map();
   let isClosed = false;
   const trail = h('div.trail');
+  const time = readAt();
+  const refresh = h('button.small', { id: 'refresh-keys', onclick: () => changed() }, 'Refresh');
   const list = h('ul.keys', { tabIndex: -1 });
   const searchAnew = () => void app.attempt(() => search(true));
   const more = button(app, 'button', { id: 'more-keys' }, 'More keys', () => search(false));
@@ -109,6 +112,7 @@ export function keys(app) {
       cursor = '0';
       scanned = 0;
       rows.clear();
+      time.renew();
       listing = wanted === undefined ? new Listing(folder) : undefined;
       draw();
     }
@@ -201,7 +205,7 @@ export function keys(app) {
         'button',
         { title: shown(one.key), onclick: () => void app.attempt(() => open({ db: one.db, key: one.key })) },
         h(`i.type.${one.type}`, one.type),
-        h('span.mono', shown(one.key)),
+        one.key === '' ? h('span.dim', '(empty name)') : h('span.mono', shown(one.key)),
         one.ttlMs >= 0 ? h('small', span(one.ttlMs / 1000)) : null,
       ),
     );
@@ -299,7 +303,7 @@ export function keys(app) {
       h(
         'div.bar',
         h('h1', shard === '' ? 'Keys' : `Keys of shard ${shard}`),
-        h('div.actions', databases, newTypesOf(app).length > 0 && make),
+        h('div.actions', time.node, refresh, databases, newTypesOf(app).length > 0 && make),
       ),
       form(app, 'form.search', searchAnew, pattern, type, submit('button.main', {}, 'Find')),
       h('div.browser', h('div.card.found', trail, list, note, more), pane.node),

@@ -6,6 +6,8 @@ import { confirmed, toast } from './dom.js';
 
 /** Longest wait for a write. It outlasts a change of leader, after which the node knows the outcome. */
 const WRITE_MS_MAX = 30_000;
+const REPEAT = 'Press the same button again without leaving this key: the write counts once.';
+const REPEATED = 'If your earlier attempt did that, the key may have changed since.';
 const BUSY = 'Other clients write to this key too often to check that it is still as shown.';
 
 /** The precondition of a write does not hold. */
@@ -29,10 +31,10 @@ export async function allowedOf(db, changes) {
 export class Writer {
   #db;
   /**
-   * The last write, while its outcome is unknown. If the user repeats it, it gets the same id and so counts once.
-   * @type {{ text: string, id: string | undefined } | undefined}
+   * The writes whose outcome is unknown, by their text. If the user repeats one, it gets the same id and so counts once.
+   * @type {Map<string, { id: string | undefined, accumulates: boolean }>}
    */
-  #doubted;
+  #doubted = new Map();
 
   /** @param {number} db */
   constructor(db) {
@@ -44,28 +46,36 @@ export class Writer {
    * @param {Change} change @returns {Promise<any[]>}
    */
   async write(change) {
-    const { commands, seen, said, whyNot } = change;
+    const { accumulates = false, commands, seen, said, whyNot } = change;
     const text = JSON.stringify([commands, seen?.reply]);
-    const earlier = this.#doubted?.text === text ? this.#doubted : undefined;
+    const earlier = this.#doubted.get(text);
     const nothing = earlier === undefined ? 'Nothing was written.' : 'Your earlier attempt may have been written.';
     const id = earlier === undefined ? await newId() : earlier.id;
-    this.#doubted = { text, id };
+    // This write may undo an earlier one, which the user then wants again. An idempotent one is safe with a new id.
+    for (const [other, doubt] of this.#doubted) if (!doubt.accumulates) this.#doubted.delete(other);
+    this.#doubted.set(text, { id, accumulates });
+    const advice = id === undefined ? undefined : REPEAT;
     const answer = await ask('write', { db: this.#db, id, commands, seen }, WRITE_MS_MAX).catch((error) => {
       if (error instanceof TooLarge) return { outcome: 'refused', error: 'This value is too large for the console.' };
-      throw error;
+      throw error instanceof Unknown ? new Unknown(error.why, advice) : error;
     });
-    if (answer.outcome === 'unknown') throw new Unknown(answer.error.replace(/^(UNCERTAIN|DONE) /, ''));
+    if (answer.outcome === 'unknown')
+      throw new Unknown(
+        answer.error.replace(/^(UNCERTAIN|DONE) /, ''),
+        answer.error.startsWith('DONE') ? undefined : advice,
+      );
     // A refused repetition says nothing about the attempt before it. After a change, the same commands mean another
     // write, such as the removal of the element that has moved to this index. An expired id can't help any more.
     const isOver = ['ran', 'changed'].includes(answer.outcome) || answer.error?.startsWith('IDEXPIRED');
-    this.#doubted = isOver ? undefined : earlier;
+    if (isOver || earlier === undefined) this.#doubted.delete(text);
     switch (answer.outcome) {
       case 'ran': {
         const failed = answer.replies.find((/** @type {any} */ reply) => reply?.error !== undefined);
+        if (failed !== undefined && commands.length === 1) throw new Refused(`${reasonOf(failed.error)} ${nothing}`);
         if (failed !== undefined) throw refusal(failed.error);
         const [first] = answer.replies;
         if (whyNot !== undefined && (first === 0 || first === null)) throw new Refused(`${whyNot} ${nothing}`);
-        toast(said(answer.replies));
+        toast(earlier?.id === undefined ? said(answer.replies) : `${said(answer.replies)} ${REPEATED}`);
         return answer.replies;
       }
       case 'changed': {

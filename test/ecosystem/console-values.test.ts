@@ -137,6 +137,19 @@ test('binary names and values survive, and are told from text that looks the sam
   expect(await page.node.ask('HKEYS', 'h')).toEqual(['\xff']);
 });
 
+test('the list of keys and an open value say when they were read, and are read again on request', async () => {
+  await page.node.ask('SET', 'k', 'old');
+  await page.visit('#keys/0/k');
+  await page.browser.sees('as of ', '#key .read-at');
+  await page.browser.sees('as of ', '.bar .read-at');
+  await page.browser.sees('k', '.keys');
+  await page.node.ask('MSET', 'k', 'new', '', 'nameless');
+  await page.browser.click('#refresh-key');
+  await page.browser.sees('new', '#content');
+  await page.browser.click('#refresh-keys');
+  await page.browser.sees('(empty name)', '.keys');
+});
+
 test('a long value is cut, and can be expanded', async () => {
   await page.node.ask('HSET', 'h', 'f', `${'long '.repeat(1000)}the end`);
   await page.visit('#keys/0/h');

@@ -111,14 +111,60 @@ test('a write without any reply is called unknown, and counts once if the user r
   const proxy = await editByProxy('l');
   await page.browser.type(ELEMENT, 'second');
   proxy.cutReplyTo(/"second"|"PTTL"/, Infinity);
-  expect(await page.answerTo('#add')).toContain('The outcome is unknown');
+  expect(await page.answerTo('#add')).toMatch(/^The outcome is unknown.* Press the same button again/);
   await page.browser.sees('does not answer', '#facts');
   proxy.cutReplyTo(/"second"/, 0);
-  expect(await page.answerTo('#add')).toBe('Added at the end.');
+  expect(await page.answerTo('#add')).toBe(
+    'Added at the end. If your earlier attempt did that, the key may have changed since.',
+  );
   expect(await page.node.ask('LRANGE', 'l', 0, -1)).toEqual(['first', 'second']);
   await page.browser.type(ELEMENT, 'second');
   await page.answerTo('#add');
   expect(await page.node.ask('LLEN', 'l'), 'a later write of the same is another one').toBe(3);
+});
+
+test('after another write, an unknown Add still counts once, and an unknown Expire runs anew', async () => {
+  await page.node.ask('RPUSH', 'l', 'first');
+  const proxy = await editByProxy('l');
+  await page.browser.type(ELEMENT, 'second');
+  await page.browser.type(KEY_TTL, '9000');
+  proxy.cutReplyTo(/"id":/, Infinity);
+  for (const button of ['#add', '#expire']) expect(await page.answerTo(button)).toContain('The outcome is unknown');
+  proxy.cutReplyTo(/"id":/, 0);
+  expect(await page.answerTo('#persist')).toBe('The TTL is removed.');
+  expect(await page.answerTo('#expire')).toBe('The TTL is set.');
+  await page.browser.click('#refresh-key');
+  await page.browser.click('#confirm');
+  await page.browser.sees('second', '#content td');
+  await page.browser.type(ELEMENT, 'second');
+  expect(await page.answerTo('#add')).toContain('Added at the end.');
+  expect(await page.node.ask('LRANGE', 'l', 0, -1)).toEqual(['first', 'second']);
+  expect(await page.node.ask('TTL', 'l')).toBeGreaterThan(0);
+});
+
+test('the command line asks before an administrative change, and before a flush', async () => {
+  await page.node.ask('SET', 'k', 'v');
+  await page.visit('#commands');
+  await page.run('CONFIG SET slowlog-max-len 77');
+  await page.browser.sees('CONFIG SET may change this node or the cluster.', 'dialog');
+  await page.browser.click('#confirm');
+  await page.browser.sees('OK', '.output pre');
+  expect(await page.node.ask('CONFIG', 'GET', 'slowlog-max-len')).toEqual(['slowlog-max-len', '77']);
+  await page.browser.click('#may-write');
+  await page.run('FLUSHALL');
+  await page.browser.click('dialog button', 'Cancel');
+  await page.browser.sees('FLUSHALL\n(error) Cancelled', '.output');
+  expect(await page.node.ask('EXISTS', 'k')).toBe(1);
+});
+
+test.each([
+  ['1e400', 'A score must be a number.'],
+  ['1e-400', 'value is not a valid float.'],
+])('a score of %s is refused, and nothing is written', async (score, why) => {
+  await page.node.ask('ZADD', 'z', 1, 'ada');
+  await page.edit('z');
+  await fill({ Member: 'bob', Score: score });
+  expect(await page.answerTo('#add')).toBe(`${why} Nothing was written.`);
 });
 
 test('a write to a node that does not answer is not sent, and says so', async () => {
@@ -221,6 +267,27 @@ test.each([
   await until('the editor to close', async () => (await page.texts('#content textarea')).length === 0);
 });
 
+test('the question about typed text does not call a write unwritten that may have been made', async () => {
+  await page.node.ask('RPUSH', 'l', 'first');
+  const proxy = await editByProxy('l');
+  const asksAbout = async (fate: string): Promise<void> => {
+    await page.browser.click('#edit', 'Done');
+    await page.browser.sees(fate, 'dialog');
+    await page.browser.click('dialog button', 'Cancel');
+    await until('the question to close', async () => (await page.browser.count('dialog')) === 0);
+  };
+  await page.browser.type(ELEMENT, 'second');
+  await asksAbout('has not been written');
+  await page.node.ask('CLIENT', 'PAUSE', 600_000, 'WRITE');
+  onTestFinished(async () => void (await page.node.ask('CLIENT', 'UNPAUSE')));
+  proxy.cutReplyTo(/"second"/, Infinity);
+  await page.browser.click('#add');
+  await asksAbout('its outcome is unknown');
+  await page.node.ask('CLIENT', 'UNPAUSE');
+  await page.message();
+  await asksAbout('its outcome is unknown');
+});
+
 test('the address has the new name after Rename', async () => {
   await page.node.ask('SET', 'old', 'v');
   await page.edit('old');
@@ -247,7 +314,7 @@ test('a user is offered the keys and the actions that its rules allow, and needs
   await page.node.ask('MSET', 'own:1', 'old', 'foreign', 'theirs');
   await page.edit('own:1', { user: 'app' });
   await page.browser.sees('Write', '#key');
-  expect(await page.texts('#key button')).toEqual(['Copy link', 'Done', 'Expire', 'Write']);
+  expect(await page.texts('#key button')).toEqual(['Refresh', 'Copy link', 'Done', 'Expire', 'Write']);
   await page.browser.type('#content textarea', 'new');
   expect(await page.answerTo('#save')).toBe('Written.');
   await page.browser.click('.keys button', 'foreign');

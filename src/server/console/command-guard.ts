@@ -23,6 +23,53 @@ const ALONE = new Set([
   'select',
 ]);
 
+/** Administrative commands that only report. All others count as changes, so that a new one needs no entry to be safe. */
+const REPORTS = new Set([
+  'client|list',
+  'cluster|count-failure-reports',
+  'cluster|replicas',
+  'cluster|slaves',
+  'commandlog|get',
+  'commandlog|len',
+  'config|get',
+  'holdfast|alerts',
+  'holdfast|members',
+  'holdfast|shards',
+  'holdfast|snapshots',
+  'holdfast|status',
+  'hotkeys|get',
+  'latency|doctor',
+  'latency|graph',
+  'latency|histogram',
+  'latency|history',
+  'latency|latest',
+  'module|list',
+  'sentinel|ckquorum',
+  'sentinel|get-master-addr-by-name',
+  'sentinel|help',
+  'sentinel|master',
+  'sentinel|masters',
+  'sentinel|myid',
+  'sentinel|replicas',
+  'sentinel|sentinels',
+  'sentinel|slaves',
+  'slowlog|get',
+  'slowlog|len',
+]);
+
+/** Returns why the user must confirm a command, if so: it deletes keys in bulk, or changes a node or the cluster. */
+export function warningOf(table: CommandTable, command: ArgList): string | undefined {
+  const args = argsOf(command);
+  const spec = table.lookup(args);
+  if (spec === undefined) return undefined;
+  const name = table.fullName(spec);
+  const title = name.toUpperCase().replace('|', ' ');
+  if (spec.reach === 'flush') return `${title} may delete many keys at once.`;
+  const reports =
+    spec.class === 'read' || REPORTS.has(name) || (name === 'acl|log' && !(args.count > 2 && args.is(2, 'RESET')));
+  return spec.flags.includes('admin') && !reports ? `${title} may change this node or the cluster.` : undefined;
+}
+
 /** Returns why the console refuses a command, if it does. `noWrites` says why it may not write, if it may not. */
 export function commandError(table: CommandTable, command: ArgList, noWrites: string | undefined): string | undefined {
   const args = argsOf(command);

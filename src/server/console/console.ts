@@ -2,8 +2,8 @@
 // run as the logged-in user.
 //
 // What must hold: without a login, the console tells only whether one needs a password. A write runs only if the page
-// says that it wants one, and never on a standby. A request with an id runs once. A page acts only under the login
-// that it began with.
+// says that it wants one, and never on a standby. An administrative change runs only if the page confirms it. A
+// request with an id runs once. A page acts only under the login that it began with.
 import { isCount, isRecord } from '../../base/checks.ts';
 import type { ClientEvents } from '../../base/interfaces/client-listener.ts';
 import type { HttpAnswer, HttpApp, HttpRequest } from '../../base/interfaces/http.ts';
@@ -11,7 +11,7 @@ import { clientPortOf, directive, DIRECTIVE_NAMES } from '../config/directives.t
 import type { ServerHost } from '../host.ts';
 import { type AskOptions, missingOf } from '../peer-questions.ts';
 import { jsonCodec, NOTHING, TEXT, type Topic } from '../peer-topics.ts';
-import { commandError, offersTo } from './command-guard.ts';
+import { commandError, offersTo, warningOf } from './command-guard.ts';
 import { requestError, SAFE_HEADERS } from './guards.ts';
 import { History, type HistoryFile } from './history.ts';
 import { answerHotKeys, type HotKeysHost, watchHotKeys } from './hot-keys.ts';
@@ -77,6 +77,8 @@ export interface ConsoleOptions {
 interface Question {
   readonly db: number;
   readonly write: boolean;
+  /** The user means the commands that have a warning. Only the command line tells this apart from `write`. */
+  readonly confirmed: boolean;
   readonly commands: readonly ArgList[];
 }
 
@@ -351,11 +353,13 @@ export class Console implements HttpApp {
   async #run(login: Login, body: Readonly<Record<string, unknown>> | undefined): Promise<HttpAnswer> {
     const question = questionOf(body);
     if (typeof question === 'string') return json(400, { error: question });
-    const { commands, db, write } = question;
+    const { commands, confirmed, db, write } = question;
     const { table } = this.#options.server;
     const noWrites = this.#readOnly ?? (write ? undefined : NOT_ALLOWED);
     const error = commands.map((args) => commandError(table, args, noWrites)).find((one) => one !== undefined);
     if (error !== undefined) return json(400, { error });
+    const warning = commands.map((args) => warningOf(table, args)).find((one) => one !== undefined);
+    if (warning !== undefined && !confirmed) return json(428, { error: warning });
     try {
       const replies = await login.ask(commands, db);
       return json(200, { replies: replies.map(jsonOf) });
@@ -370,13 +374,13 @@ export class Console implements HttpApp {
 }
 
 function questionOf(body: Readonly<Record<string, unknown>> | undefined): Question | string {
-  const { commands, db = 0, write = false } = body ?? {};
+  const { commands, db = 0, write = false, confirmed = write } = body ?? {};
   if (!Array.isArray(commands) || commands.length === 0 || commands.length > COMMANDS_MAX)
     return `A request must have 1 to ${COMMANDS_MAX} commands.`;
   const parsed = commands.map(commandFromJson);
   if (!parsed.every((one) => one !== undefined)) return 'A command must be a list of strings.';
   if (typeof db !== 'number' || !Number.isInteger(db) || db < 0) return 'A database must be a whole number.';
-  return { db, write: write === true, commands: parsed };
+  return { db, write: write === true, confirmed: confirmed === true, commands: parsed };
 }
 
 function objectOf(body: Uint8Array): Readonly<Record<string, unknown>> | undefined {

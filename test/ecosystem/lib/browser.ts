@@ -113,6 +113,8 @@ export class Browser {
 
   async go(url: string): Promise<void> {
     await this.send('Page.navigate', { url });
+    // BROWSER_PATIENCE_MS must not cover the loading: a run that is expected to fail would fail for the wrong reason.
+    await until(`${url} to load`, () => this.eval<boolean>("document.readyState === 'complete'"));
   }
 
   /** Evaluates an expression in the page. */

@@ -195,6 +195,28 @@ test('a write runs where it is asked for, and what needs a connection of its own
   expect(await run(cookie, [['PING']])).toEqual(['PONG']);
 });
 
+test('an administrative change or a flush runs only if the page confirms it, and a report at once', async () => {
+  admin('SET k 1');
+  const cookie = await logIn();
+  const statusOf = async (line: string, how = {}): Promise<number> =>
+    (await ask('run', { commands: [['PING'], line.split(' ')], ...how }, cookie)).status;
+  const changes = [
+    'CONFIG SET requirepass pw',
+    'client pause 1',
+    'HOLDFAST REMOVENODE n9',
+    'acl log reset',
+    'SHUTDOWN',
+  ];
+  for (const line of changes) expect(await statusOf(line), line).toBe(428);
+  for (const line of [...changes, 'FLUSHALL', 'FLUSHDB', 'ACL SETUSER default off'])
+    expect(await statusOf(line, { write: true, confirmed: false }), line).toBe(428);
+  for (const line of ['CONFIG GET maxmemory', 'ACL LOG', 'ACL LOG 5', 'ACL USERS', 'SLOWLOG LEN', 'HOLDFAST MEMBERS'])
+    expect(await statusOf(line), line).toBe(200);
+  expect(await statusOf('FLUSHALL', { confirmed: true })).toBe(400);
+  expect(await run(cookie, [['DBSIZE']])).toEqual([1]);
+  expect(await statusOf('SLOWLOG RESET', { confirmed: true })).toBe(200);
+});
+
 test('a write is known as one however its name is written', async () => {
   const cookie = await logIn();
   const base64 = (text: string): object => ({ base64: Buffer.from(text).toString('base64') });
