@@ -210,7 +210,7 @@ test('an administrative change or a flush runs only if the page confirms it, and
   for (const line of changes) expect(await statusOf(line), line).toBe(428);
   for (const line of [...changes, 'FLUSHALL', 'FLUSHDB', 'ACL SETUSER default off'])
     expect(await statusOf(line, { write: true, confirmed: false }), line).toBe(428);
-  for (const line of ['CONFIG GET maxmemory', 'ACL LOG', 'ACL LOG 5', 'ACL USERS', 'SLOWLOG LEN', 'HOLDFAST MEMBERS'])
+  for (const line of ['CONFIG GET maxmemory', 'ACL LOG', 'ACL LOG 5', 'ACL USERS', 'SLOWLOG LEN', 'HOLDFAST STATUS'])
     expect(await statusOf(line), line).toBe(200);
   expect(await statusOf('FLUSHALL', { confirmed: true })).toBe(400);
   expect(await run(cookie, [['DBSIZE']])).toEqual([1]);
