@@ -1,6 +1,6 @@
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { MiB } from '../../src/base/limits.ts';
-import { collectAbove, collectGarbage, collectIfDue } from '../../src/platform/collect-garbage.ts';
+import { collectAbove, collectGarbage } from '../../src/platform/collect-garbage.ts';
 
 const above = (crowdedBytes: number) => ({ crowdedBytes, pressedBytes: Infinity });
 
