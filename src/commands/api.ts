@@ -124,6 +124,8 @@ export interface SessionApi {
   readonly: boolean;
   replyMode: ReplyMode;
   readonly inMulti: boolean;
+  /** HOLDFAST ATOMIC EXEC has run this session's last transaction. */
+  readonly wasAtomic: boolean;
   /** EXEC runs this session's queue: commands must reply at once and can't defer. */
   readonly inExec: boolean;
   /** Reply that the client gets even with CLIENT REPLY OFF. Not available inside EXEC. */

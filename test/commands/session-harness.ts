@@ -84,6 +84,7 @@ export class FakeSession implements SessionApi {
   readonly = false;
   replyMode: ReplyMode = 'on';
   inMulti = false;
+  wasAtomic = false;
   inExec = false;
   lastIndex = 0;
   readonly unsilencedReply = new RecordedReply();

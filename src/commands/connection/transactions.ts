@@ -9,8 +9,13 @@ function multi({ reply, session }: CommandContext): void {
   reply.ok();
 }
 
+/** A client library's own transaction adds an EXEC, and shows only its error. That must not read as if nothing had run. */
+const BEHIND_ATOMIC =
+  'ERR EXEC without MULTI: HOLDFAST ATOMIC EXEC has already run this transaction, so do not repeat it. ' +
+  'Send MULTI and HOLDFAST ATOMIC EXEC as a pipeline, without EXEC';
+
 function exec({ reply, session }: CommandContext): void {
-  if (!session.inMulti) return reply.error('ERR EXEC without MULTI');
+  if (!session.inMulti) return reply.error(session.wasAtomic ? BEHIND_ATOMIC : 'ERR EXEC without MULTI');
   session.exec();
 }
 

@@ -344,6 +344,10 @@ export class Session implements SessionApi, SessionWork, ReplyOrderHost, Waiting
     return this.transaction.active;
   }
 
+  get wasAtomic(): boolean {
+    return this.transaction.wasAtomic;
+  }
+
   beginMulti(): void {
     this.transaction.begin();
   }

@@ -90,6 +90,8 @@ export class Transaction {
   id: Uint8Array | undefined = undefined;
   /** Set by HOLDFAST ATOMIC, just before EXEC takes the queue. */
   isAtomic = false;
+  /** True from an atomic EXEC until the next MULTI. */
+  wasAtomic = false;
   /** Database of the last queued SELECT that names an existing one. */
   selectedDb: number | undefined = undefined;
   /** Slot of the watched keys and queued commands, for statistics only. */
@@ -163,6 +165,7 @@ export class Transaction {
   begin(): void {
     assert(!this.active, 'MULTI must not be nested');
     this.active = true;
+    this.wasAtomic = false;
     this.counts = undefined;
   }
 
@@ -274,6 +277,7 @@ export class Transaction {
     this.#watch = undefined;
     const bytes = this.queuedBytes;
     const { count, hasWrite, id, isAtomic } = this;
+    this.wasAtomic = isAtomic;
     const specs = this.#specs;
     const hasSession = this.#hasSession;
     let payloadBytes = EXEC_HEAD_BYTES + bytes.length + (id === undefined ? 0 : 1 + id.length);

@@ -121,6 +121,16 @@ describe('HOLDFAST ATOMIC EXEC', () => {
     ]);
   });
 
+  test('says to the EXEC that a library adds that the transaction has run', () => {
+    const [a] = start();
+    expect(a.all('MULTI', 'INCR n', ATOMIC, 'EXEC', 'MULTI', 'EXEC', 'EXEC').slice(2)).toEqual([
+      [1],
+      expect.stringMatching(/^-ERR EXEC without MULTI: .* has already run/),
+      ...['OK', []],
+      '-ERR EXEC without MULTI',
+    ]);
+  });
+
   test('takes no other command', () => {
     const [a] = start();
     const replies = a.all('HOLDFAST ATOMIC FLUSHALL', `${idOf(a, 'a')} HOLDFAST ATOMIC FLUSHALL`);
