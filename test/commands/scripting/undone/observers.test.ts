@@ -9,9 +9,10 @@ import { type Region, Regions } from '../../../features/standby/regions.ts';
 import type { ManualSocket } from '../../../server/manual-node.ts';
 import { differenceOf, observed } from '../../../server/effects/observed.ts';
 import { WRITES } from '../../../snapshots/any-command.ts';
-import { parseReply, replyEnd, type ReplyValue } from '../../recorded-reply.ts';
-import { type Action, type Call, callsOf, commandOf, errorIn, isRequest, isScript, type Request } from './actions.ts';
+import type { ReplyValue } from '../../recorded-reply.ts';
+import { type Action, type Call, callsOf, errorIn, isRequest, type Request } from './actions.ts';
 import { SCRIPT_BYTES_MAX, twinOf } from './actions.ts';
+import { align, askOn, commandsOf, withoutBlocking } from './clients.ts';
 import { DATABASES, episodeOfEveryWrite, SCRIPT_WRITES, START_MS } from './episodes.ts';
 import { assertEqual, assertSameKeys } from './inspection.ts';
 import { type Fault, partsText, replyText } from './machines.ts';
@@ -70,19 +71,8 @@ class Site {
     this.#changes();
   }
 
-  /** Sends commands, and returns the reply to the last. */
   #ask(socket: ManualSocket, calls: readonly Call[]): ReplyValue {
-    let reply: ReplyValue = null;
-    for (const call of calls) {
-      socket.sendBytes(commandFrame(call));
-      for (let turns = 0; replyEnd(socket.received) < 0; turns++) {
-        if (turns === 1000) throw new Error(`${String(call[0])} gets no reply`);
-        this.primary.commit();
-        this.primary.node.clock.oneTurn();
-      }
-      reply = parseReply(socket.take());
-    }
-    return reply;
+    return askOn(this.primary.node, socket, calls, () => this.primary.commit());
   }
 
   ask(...calls: readonly Call[]): ReplyValue {
@@ -102,11 +92,8 @@ class Site {
     ]);
   }
 
-  send({ kind, parts, db, hasId }: Request, id: string): ReplyValue {
-    const calls = parts.map(commandOf);
-    const last = kind === 'alone' ? calls[0]! : kind === 'exec' ? ['EXEC'] : ['HOLDFAST', 'ATOMIC', 'EXEC'];
-    const queued = kind === 'alone' ? [] : [['MULTI'], ...calls];
-    return this.ask(['SELECT', db], ...queued, hasId ? ['HOLDFAST', 'ONCE', id, ...last] : last);
+  send(request: Request, id: string): ReplyValue {
+    return this.ask(['SELECT', request.db], ...commandsOf(request, id));
   }
 
   /** Returns the changes since the last call, without their positions. */
@@ -149,31 +136,13 @@ class Site {
   }
 }
 
-/** Gives the two primaries the same time and log index, on which deadlines, ids and random numbers depend. */
-function align(sites: readonly Site[], afterMs: number): void {
-  const nodes = sites.map(({ primary }) => primary.node);
-  const nowMs = nodes.reduce((most, { clock }) => Math.max(most, clock.nowMs), 0) + afterMs;
-  for (const { primary } of sites) {
-    primary.node.clock.pass(nowMs - primary.node.clock.nowMs);
-    while (primary.node.proposals.length > 0) primary.node.commitAll();
-  }
-  const index = nodes.reduce((most, { machine }) => Math.max(most, machine.appliedIndex), 0);
-  for (const node of nodes) while (node.machine.appliedIndex < index) node.noop();
-}
-
-/** Wraps a blocking command in a script, where it does not block its client. */
-function withoutBlocking(request: Request): Request {
-  const [part] = request.parts;
-  if (request.kind !== 'alone' || isScript(part!) || !/^B[LRZ]|^XREAD/.test(String(part![0]))) return request;
-  return { ...request, parts: [{ calls: [part!], by: 'pcall', ending: 'returns', isFunction: false }] };
-}
-
 /** Runs a request on both sites. Returns the names of the observers that have seen something. */
 function compareAfter(request: Request, site: Site, other: Site): string[] {
   const keys = callsOf(request).flatMap((call) => call.filter((arg) => KEY.test(String(arg))).map(String));
-  align([site, other], request.afterMs);
+  const nodes = [site.primary.node, other.primary.node];
+  align(nodes, request.afterMs);
   for (const each of [site, other]) each.prepare(request.db, keys.slice(0, 20));
-  align([site, other], 0);
+  align(nodes, 0);
   const { clock, machine } = site.primary.node;
   const id = `${clock.wallMs()}-${machine.appliedIndex}`;
   const reply = site.send(request, id);
@@ -181,7 +150,7 @@ function compareAfter(request: Request, site: Site, other: Site): string[] {
   const expected = other.send(twin.request, id);
   assertEqual('the reply', replyText(request, twin, reply), replyText(request, twin, expected));
   assertSameKeys(machine.keyspace, other.primary.node.machine.keyspace, (name) => keys.includes(name));
-  align([site, other], 0);
+  align(nodes, 0);
   const [seen, wanted] = [site.seen(), other.seen()];
   for (const [observer, text] of seen) assertEqual(`the view of the ${observer}`, text, wanted.get(observer)!);
   return [...seen].filter(([, text]) => /\w/.test(text)).map(([observer]) => observer);
