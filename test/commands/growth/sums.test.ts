@@ -19,7 +19,7 @@ const loop = (times: number, body: string): Command => [
 
 /** Runs commands behind some others. Returns the last reply, and the most memory that the keys took meanwhile. */
 function run(setup: readonly Command[], ...commands: Command[]): { reply: unknown; peakBytes: number } {
-  const { allocate } = Memory.prototype;
+  const allocate = Reflect.get(Memory.prototype, 'allocate');
   let peakBytes = 0;
   const client = new Client(ManualNode.leader(...LIMIT));
   onTestFinished(() => client.node.machine.abandon());
