@@ -59,8 +59,10 @@ export const CEILING_SHARE_FULL = 0.98;
 const SCRIPT_HEAP_SHARE = 1 / 2;
 /** Unit, and least value, of the memory for a script. Each new value is sent to the other members, and logged. */
 const SCRIPT_UNIT_BYTES = 16 * MiB;
-/** Needs while a script runs. No entries pass then, so the script may borrow the memory that load takes. */
-const DURING_SCRIPT: Needs = { ...AT_REST, factor: UNDER_LOAD.factor };
+/** Needs beside a long reply, whose buffers can use what malloc has kept of earlier load. */
+const BESIDE_REPLY: Needs = { ...AT_REST, factor: UNDER_LOAD.factor };
+/** Needs while a script runs. No socket is read then, but the rest of what load has taken stays until its end. */
+const DURING_SCRIPT: Needs = { ...BESIDE_REPLY, nodeBytes: UNDER_LOAD.nodeBytes - CONNECTIONS_BYTES_MIN };
 
 /** Least margin for holes: even a small keyspace has a page table, and a partly filled slab of each size. */
 export const MARGIN_BYTES_MIN = 8 * MiB;
@@ -192,7 +194,7 @@ export function replyBytesOf(
   largestLoadBytes: number,
 ): number {
   if (limitBytes === 0) return Infinity;
-  const freeBytes = limitBytes - neededBytes(dataBytes, snapshotter, DURING_SCRIPT);
+  const freeBytes = limitBytes - neededBytes(dataBytes, snapshotter, BESIDE_REPLY);
   return Math.max(REPLY_BYTES_ALWAYS, wholeMiB(freeBytes / 2), largestLoadBytes / 2);
 }
 
@@ -205,13 +207,12 @@ export interface WaitingLimits {
 export const WAITING_LIMITS_MAX: WaitingLimits = { keys: WAITING_KEYS_MAX, bytes: WAITING_BYTES_MAX };
 
 /**
- * Returns the limits for blocked clients in a cluster whose members can all spare this much of their heaps. Load keeps
- * 128 MiB of that, and a key takes up to 896 bytes with its garbage. Apply uses the result, so a change needs a machine
- * version.
+ * Returns the limits for blocked clients in a cluster whose members can all spare this much of their heaps. A key takes
+ * up to 896 bytes with its garbage. Apply uses the result, so a change needs a machine version.
  */
 export function waitingLimitsOf(spareBytes: number): WaitingLimits {
   return {
-    keys: Math.min(WAITING_KEYS_MAX, Math.max(WAITING_KEYS_MIN, Math.floor((spareBytes - 128 * MiB) / 896))),
+    keys: Math.min(WAITING_KEYS_MAX, Math.max(WAITING_KEYS_MIN, Math.floor(spareBytes / 896))),
     bytes: Math.min(WAITING_BYTES_MAX, Math.max(WAITING_BYTES_MIN, wholeMiB(spareBytes / 16))),
   };
 }

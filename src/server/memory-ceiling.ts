@@ -383,6 +383,7 @@ export class MemoryCeiling {
     const hasChanged =
       this.#checkBytes !== this.#reservedBytes ||
       scriptBytesMax !== this.#scriptBytesMax ||
+      (this.#scriptBytes(this.#limitBytes, this.#snapshotter) || Infinity) < (this.ownScriptBytes || Infinity) ||
       bytes !== this.own.bytes ||
       usualBytes !== this.own.usualBytes ||
       limit !== this.own.limit;

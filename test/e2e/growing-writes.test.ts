@@ -86,6 +86,22 @@ test('the working memory of one write in a script is freed before the next', asy
   expect(statusBytes(node.running.pid, 'VmHWM') - beforeBytes).toBeLessThan(5 * 17 * MiB);
 });
 
+test('a script that keeps all of its budget stays within the limit of a node that has been busy', async (context) => {
+  needs(context, 'procfs');
+  const cluster = await startCluster({ nodes: 1, directives: ['--memory-limit', String(LIMIT_BYTES)] });
+  const node = await cluster.leader();
+  const set = (i: number): Command => ['SET', `key:${i}`, 'x'.repeat(4000)];
+  await pipeline(node, times(30_000, set));
+  await until('the budget to follow the data', async () => {
+    const memory = await node.info('memory');
+    return Number(memory.get('script_bytes_ceiling')) + Number(memory.get('used_memory')) < LIMIT_BYTES - 224 * MiB;
+  });
+  const script = `redis.call('SET', 'a', 1) local kept = {} for i = 1, 1e9 do kept[i] = { i, i + 1 } end`;
+  const [reply] = await pipeline(node, [['EVAL', script, 0]]);
+  expect((reply as ErrorReply).text).toContain('budget of memory');
+  expect(statusBytes(node.running.pid, 'VmHWM')).toBeLessThan(LIMIT_BYTES);
+});
+
 test('40 SETBIT that make 5 MiB each stop at the first that passes maxmemory, as in Redis', async () => {
   const cluster = await startCluster({ directives: [...DIRECTIVES, '--maxmemory', '20mb'] });
   const [follower] = await cluster.followers();

@@ -42,7 +42,7 @@ function tell(node: ManualNode, id: number, scriptBytes: number | undefined): vo
 
 test('a script gets half of the heap, and no more than the data leave', () => {
   const full = ceilingBytesOf(2 * GiB, 'node');
-  expect([0, GiB, full].map((data) => scriptBytesOf(GiB, 2 * GiB, data, 'node') / MiB)).toEqual([512, 512, 208]);
+  expect([0, GiB, full].map((data) => scriptBytesOf(GiB, 2 * GiB, data, 'node') / MiB)).toEqual([512, 512, 96]);
   expect(scriptBytesOf(GiB, 0, 9 * GiB, 'node')).toBe(512 * MiB);
   expect(scriptBytesOf(GiB, 64 * MiB, 0, 'node')).toBe(16 * MiB);
 });
@@ -60,6 +60,13 @@ test('the leader follows the smallest member, also while that is down', () => {
   expect(ceilingOf(node)).toBe(0);
   ask(node, 'CONFIG', 'SET', 'script-bytes-max', '3gb');
   expect([ceilingOf(node), ceilingOf(node)].at(-1)).toBe(2048);
+});
+
+test('the ceiling falls as soon as the data have grown', () => {
+  const node = leaderWith(4 * GiB, '--memory-limit', '300mb');
+  expect(ceilingOf(node)).toBe(64);
+  ask(node, 'SETRANGE', 'k', 20 * MiB, 'x');
+  expect([ceilingOf(node), ceilingOf(node)].at(-1)).toBe(48);
 });
 
 test('a follower logs nothing', () => {

@@ -68,7 +68,7 @@ describe('blocked clients', () => {
 
   test('have limits that follow the spare memory', () => {
     expect(waitingLimitsOf(GiB)).toEqual({ keys: 1_000_000, bytes: 64 * MiB });
-    expect(waitingLimitsOf(336 * MiB)).toEqual({ keys: 243_419, bytes: 21 * MiB });
+    expect(waitingLimitsOf(208 * MiB)).toEqual({ keys: 243_419, bytes: 13 * MiB });
   });
 
   test.each([blpop, xread])('cannot send one command with more keys to the log ($name)', (command) => {
