@@ -10,7 +10,7 @@ import type { Args } from '../resp/args.ts';
 import type { Keyspace } from '../store/keyspace/keyspace.ts';
 import type { CommandDeclaration } from './declaration.ts';
 import type { Room } from './growth/room.ts';
-import { parseSwapdb } from './keys/databases.ts';
+import { parseSwapdb } from './keys/swapdb-arguments.ts';
 
 /** Session commands that change nothing, or only what the session takes back (SessionApi.saveForExec). */
 const REPEATABLE: ReadonlySet<string> = new Set(['select', 'ping', 'echo', 'time', 'info', 'unwatch']);

@@ -1,15 +1,12 @@
 // Commands on whole databases. SYNC and ASYNC mean the same, since a flush frees whole segments.
 import type { Args } from '../../resp/args.ts';
-import { int32 } from '../arguments.ts';
 import type { CommandContext } from '../context.ts';
 import { DEFINITIONS } from '../definitions.ts';
 import { noEvents } from '../effects/events.ts';
 import { ofDatabases } from '../effects/propagation.ts';
 import { Errors } from '../errors.ts';
 import { family, type CommandSpec } from '../spec.ts';
-
-const invalidFirst = 'ERR invalid first DB index';
-const invalidSecond = 'ERR invalid second DB index';
+import { parseSwapdb } from './swapdb-arguments.ts';
 
 const isFlushMode = (args: Args, i: number): boolean => args.is(i, 'SYNC') || args.is(i, 'ASYNC');
 
@@ -50,15 +47,6 @@ function handleFlushall(context: CommandContext): void {
   dropDefinitions(context);
   context.slots.flushed();
   reply.ok();
-}
-
-/** Returns the numbers of SWAPDB's databases, or its error. */
-export function parseSwapdb(args: Args, databases: number): readonly [number, number] | string {
-  const first = int32(args, 1);
-  if (typeof first === 'string') return invalidFirst;
-  const second = int32(args, 2);
-  if (typeof second === 'string') return invalidSecond;
-  return Math.min(first, second) < 0 || Math.max(first, second) >= databases ? Errors.invalidDbIndex : [first, second];
 }
 
 function handleSwapdb(context: CommandContext): void {
