@@ -124,7 +124,7 @@ export interface SessionApi {
   readonly: boolean;
   replyMode: ReplyMode;
   readonly inMulti: boolean;
-  /** HOLDFAST ATOMIC EXEC has run this session's last transaction. */
+  /** HOLDFAST ATOMIC EXEC has ended this session's last transaction. */
   readonly wasAtomic: boolean;
   /** EXEC runs this session's queue: commands must reply at once and can't defer. */
   readonly inExec: boolean;

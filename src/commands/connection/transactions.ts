@@ -11,7 +11,7 @@ function multi({ reply, session }: CommandContext): void {
 
 /** A client library's own transaction adds an EXEC, and shows only its error. That must not read as if nothing had run. */
 const BEHIND_ATOMIC =
-  'ERR EXEC without MULTI: HOLDFAST ATOMIC EXEC has already run this transaction, so do not repeat it. ' +
+  'ERR EXEC without MULTI: HOLDFAST ATOMIC EXEC has already ended this transaction, and may have applied it. ' +
   'Send MULTI and HOLDFAST ATOMIC EXEC as a pipeline, without EXEC';
 
 function exec({ reply, session }: CommandContext): void {

@@ -125,7 +125,7 @@ describe('HOLDFAST ATOMIC EXEC', () => {
     const [a] = start();
     expect(a.all('MULTI', 'INCR n', ATOMIC, 'EXEC', 'MULTI', 'EXEC', 'EXEC').slice(2)).toEqual([
       [1],
-      expect.stringMatching(/^-ERR EXEC without MULTI: .* has already run/),
+      expect.stringMatching(/^-ERR EXEC without MULTI: .* may have applied it/),
       ...['OK', []],
       '-ERR EXEC without MULTI',
     ]);
