@@ -272,9 +272,17 @@ export class Pins {
   /** Reports a record without a key, from which hang blocks that the last change has cut out of its value. */
   holdsCut(h: Handle): boolean {
     const value = this.#changed;
-    const { journal } = this.#memory;
+    const memory = this.#memory;
+    const { journal } = memory;
     if (value === undefined || journal === undefined) return this.#hold(value, h);
-    journal.onCommit(() => (value.readers.length > 0 ? this.#hold(value, h) : this.#owner.discardRecord(h)));
+    if (this.#records.memoryUsage(h) > journal.bornBytes) {
+      journal.onCommit(() => (value.readers.length > 0 ? this.#hold(value, h) : this.#owner.discardRecord(h)));
+      return true;
+    }
+    // The blocks may all be new, and a script's room counts on their being freed. The journal holds the others.
+    memory.keeper = value;
+    this.#records.free(h);
+    memory.keeper = undefined;
     return true;
   }
 

@@ -44,6 +44,7 @@ const offsetOf = (part: number): number => Math.max(0, part - FIRST_PIECE) * PIE
 
 /** Action at a journal's end. Its argument saves a closure, of which a script on cold keys would make millions. */
 type Action = (argument: number) => void;
+const NO_ACTION: Action = () => undefined;
 
 /** Part of Memory (allocator.ts) that is used here. */
 interface JournaledMemory {
@@ -79,6 +80,8 @@ export class BlockJournal {
   /** Actions, each followed by its argument. */
   readonly #undoActions: (Action | number)[] = [];
   readonly #commitActions: (Action | number)[] = [];
+  /** Places in `#undoActions` of the stubs that this level has made. */
+  readonly #bornStubs = new Map<number, number>();
 
   constructor(memory: JournaledMemory, price: CopyPrice) {
     this.#memory = memory;
@@ -88,6 +91,19 @@ export class BlockJournal {
   /** Registers what an undo must do besides restoring blocks. Actions run afterwards, the newest first. */
   onUndo(action: Action, argument = 0): void {
     this.#undoActions.push(action, argument);
+  }
+
+  /** Registers the undo of a value that has gone to the tier. */
+  onUndoOfStub(action: Action, stub: number): void {
+    this.#bornStubs.set(stub, this.#undoActions.length);
+    this.onUndo(action, stub);
+  }
+
+  /** Returns true if this level has made the stub. An undo then leaves it alone, so it may be freed at once. */
+  forgetsStub(stub: number): boolean {
+    const at = this.#bornStubs.get(stub);
+    if (at !== undefined) this.#undoActions[at] = NO_ACTION;
+    return this.#bornStubs.delete(stub);
   }
 
   /** Puts off an action until the changes are final. */
@@ -253,6 +269,7 @@ export class BlockJournal {
     while (this.#chunks.length > 1) this.#memory.discard(new Uint8Array(this.#chunks.pop()!.buffer));
     if (this.#held.length > RETAINED_HELD_MAX) this.#held = new Uint32Array(HELD_MIN);
     if (this.#keeperOf.size > 0) this.#keeperOf.clear();
+    if (this.#bornStubs.size > 0) this.#bornStubs.clear();
     if (this.#undoActions.length > 0) this.#undoActions.length = 0;
     if (this.#commitActions.length > 0) this.#commitActions.length = 0;
   }

@@ -132,7 +132,7 @@ export class ColdValues {
     stubs.set(first, StubWord.state, OWNED);
     this.#countValue(hotBytes, 1);
     this.tier.counts.cooled++;
-    this.#memory.journal?.onUndo(this.#drop, first);
+    this.#memory.journal?.onUndoOfStub(this.#drop, first);
     return first;
   }
 
@@ -143,7 +143,8 @@ export class ColdValues {
     this.#flag(stub, OWNED, false);
     this.hold(stub);
     const { journal, keeper } = this.#memory;
-    if (journal === undefined) return this.#passHold(stub, keeper);
+    if (journal === undefined || (keeper === undefined && journal.forgetsStub(stub)))
+      return this.#passHold(stub, keeper);
     journal.onCommit(keeper === undefined ? this.#letGo : () => this.#passHold(stub, keeper), stub);
     journal.onUndo(this.#ownAgain, stub);
   }
