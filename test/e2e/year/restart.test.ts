@@ -103,7 +103,7 @@ test.each(['whole', 'compacted'] as const)(
   'a node with a %s log puts back an unanswered pop, although a later snapshot includes it',
   async (log) => {
     const { cluster } = await start(3, log === 'whole' ? [] : [2]);
-    const [leader, , follower] = cluster.nodes as [TestNode, TestNode, TestNode];
+    const [leader, successor, follower] = cluster.nodes as [TestNode, TestNode, TestNode];
     await (log === 'whole' ? save(cluster) : compact(cluster, [follower]));
     // The leader ends the waits of a silent node after some seconds, so a very slow machine needs another try.
     await until('a pop for a node that has died', async () => {
@@ -115,12 +115,15 @@ test.each(['whole', 'compacted'] as const)(
       follower.running.kill('SIGSTOP');
       await leader.ask('RPUSH', 'q', 'job');
       const isPopped = (await leader.ask('LLEN', 'q')) === 0;
+      // This leader would return the element by itself. Its successor leaves that to the follower.
+      const [handover] = await Promise.allSettled([leader.ask('HOLDFAST', 'TRANSFER', successor.name)]);
       await follower.kill9();
       expect(await answer).toBe('closed');
       await save(cluster);
       follower.start();
+      await follower.waitReady();
       await until('the job to be back', async () => (await leader.ask('LLEN', 'q')) === 1);
-      return isPopped;
+      return isPopped && handover.status === 'fulfilled';
     });
     expect(await follower.ask('LRANGE', 'q', 0, -1)).toEqual(['job']);
   },
